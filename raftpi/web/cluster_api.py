@@ -28,13 +28,15 @@ IDENTIFY_S, MAX_IDENTIFY_S = 10.0, 3600.0
 
 async def status(request: Request) -> Response:
     """Return the status of the board's own node, with those of all nodes in `nodes`."""
-    return JsonResponse(gateway_of(request).feed.all_statuses())
+    feed = gateway_of(request).feed
+    feed.update()
+    return JsonResponse(feed.all_statuses())
 
 
 async def leader(request: Request) -> Response:
     """Return the leader and the URL of its dashboard."""
     gateway = gateway_of(request)
-    found = gateway.feed.leader()
+    found = await gateway.feed.wait_for_leader()
     if found is None:
         raise Problem(503, "there is no leader now", "failed")
     member = gateway.config.member(found.id)
@@ -86,9 +88,8 @@ async def health(_request: Request) -> Response:
 
 async def readiness(request: Request) -> Response:
     """Report whether the cluster accepts writes."""
-    cluster = gateway_of(request).feed.cluster()
-    quorum = cluster["quorum"]
-    if cluster["leader"] is None or not (isinstance(quorum, dict) and quorum["has"]):
+    feed = gateway_of(request).feed
+    if await feed.wait_for_leader() is None or not feed.has_quorum():
         raise Problem(503, "no leader, or no quorum", "failed")
     return JsonResponse({"status": "ready"})
 

@@ -43,6 +43,9 @@ from raftpi.web.watches import SharedWatches
 # Nodes publish their status up to thirty times a second. The feed reads it less often, and even
 # less while no dashboard is open.
 POLL_S, IDLE_POLL_S = 0.05, 0.2
+# How long a request waits for the end of an election, and how often it looks. Health checks usually
+# give up after a second.
+ELECTION_WAIT_S, ELECTION_POLL_S = 0.5, 0.01
 # How often the state of the cluster is published while only numbers change, and at least.
 CLUSTER_EVENT_US, MAX_CLUSTER_EVENT_US = 200_000, 1_000_000
 SAMPLE_US = 1_000_000
@@ -145,6 +148,25 @@ class DashboardFeed:
     def leader(self) -> NodeStatus | None:
         """Return the status of the current leader, or None."""
         return leader_of(self._views)
+
+    def has_quorum(self) -> bool:
+        """Return whether a node is in contact with a majority of the voters."""
+        quorum = self.cluster()["quorum"]
+        return isinstance(quorum, dict) and bool(quorum["has"])
+
+    async def wait_for_leader(self) -> NodeStatus | None:
+        """Return the leader by the newest statuses, or None.
+
+        Every leadership transfer has a moment without a leader, in which no write fails. So this
+        waits up to `ELECTION_WAIT_S`, but only while there is a majority that can elect one.
+        """
+        loop = asyncio.get_running_loop()
+        until_s = loop.time() + ELECTION_WAIT_S
+        self.update()
+        while self.leader() is None and self.has_quorum() and loop.time() < until_s:
+            await asyncio.sleep(ELECTION_POLL_S)
+            self.update()
+        return self.leader()
 
     def cluster(self) -> Document:
         """Return the current state of the whole cluster."""
