@@ -56,7 +56,7 @@ class Greenhouse:
         }
         with (self._directory / name).open("ab") as output:
             self._processes[name] = subprocess.Popen(
-                [sys.executable, str(ROOT / "examples" / program), *words],
+                [sys.executable, str(ROOT / "examples/greenhouse" / program), *words],
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 env=environment,
