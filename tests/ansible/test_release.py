@@ -69,6 +69,10 @@ def test_the_current_release_and_two_others_are_kept() -> None:
     assert release.outdated([], "5", 2) == []
 
 
+def test_failed_releases_do_not_replace_the_last_one_that_worked() -> None:
+    assert release.outdated(["4", "3", "2", "1"], "5", 2, previous="2") == ["3", "1"]
+
+
 def test_a_release_is_unpacked_and_compiled(wheel: Path, tmp_path: Path) -> None:
     target = tmp_path / "1.2-abc"
     assert unpack(wheel, target).returncode == 0

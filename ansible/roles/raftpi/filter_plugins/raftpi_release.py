@@ -44,12 +44,14 @@ def wheel_level(wheel):
         return feature_level(archive.read(LEVEL_MODULE).decode())
 
 
-def outdated(releases, current, keep_count):
+def outdated(releases, current, keep_count, previous=""):
     """Return the releases that can be deleted: all but the current one and `keep_count` others.
 
-    `releases` must be sorted, newest first.
+    `releases` must be sorted, newest first. `previous` has run before the current one. It is the
+    first to be kept, because newer ones may be from upgrades that failed.
     """
-    return [name for name in releases if name != current][keep_count:]
+    others = [name for name in releases if name != current]
+    return sorted(others, key=lambda name: name != previous)[keep_count:]
 
 
 class FilterModule:

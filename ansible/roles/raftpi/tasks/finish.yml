@@ -25,5 +25,5 @@
   loop: "{{ ['previous'] + raftpi_old_releases }}"
   vars:
     raftpi_old_releases: >-
-      {{ raftpi_survey.releases | raftpi_outdated(raftpi_release, raftpi_old_release_count | int)
+      {{ raftpi_survey.releases | raftpi_outdated(raftpi_release, raftpi_old_release_count | int, raftpi_survey.current)
       | map('regex_replace', '^', 'releases/') | list }}
