@@ -214,13 +214,22 @@ def test_new_keys_after_an_interruption(owner: Owner) -> None:
 
 
 def test_a_restored_backup(owner: Owner) -> None:
+    """Ctrl-C when all boards are stopped, and one of them has begun the new cluster."""
     backup = owner.deployment.key.with_name("before.jsonl.gz")
-    with owner.writing("a restored backup", may_fail=True) as writing:
+    directories = [owner.cluster.board(n).path("/var/lib/raftpi") for n in owner.addresses]
+
+    def set_aside_count() -> int:
+        return sum(len(list(data.glob("set-aside-*"))) for data in directories)
+
+    kept_count = set_aside_count()
+    with owner.writing("a restored backup, interrupted, and again", may_fail=True) as writing:
         saved = writing.record().acknowledged()
         owner.deployment.raftpi("backup", str(backup))
         writing.wait_for_progress()
         options = (f"raftpi_backup_file={backup}", "raftpi_replace_all_keys=true")
-        owner.play("restore.yml", *(word for option in options for word in ("-e", option)))
+        words = [word for option in options for word in ("-e", option)]
+        owner.play_until(lambda: set_aside_count() > kept_count, "restore.yml", *words)
+        owner.play("restore.yml", *words)
         owner.wait_until_healthy()
         restored_us = writing.wait_for_progress()
     found = writing.read_entries()
