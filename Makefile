@@ -91,8 +91,9 @@ greenhouse: test-environment ## Test the example of a greenhouse while boards ar
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/cluster/test_greenhouse.py
 
 service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (15 minutes)
-	@sh scripts/bench_packages.sh $(board_packages)
-	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py
+	@sh scripts/bench_packages.sh $(board_packages) dnsmasq-base
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py || $(none_is_fine)
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_home_network.py || $(none_is_fine)
 
 mutants: test-environment ## Run mutation tests
 	@$(run) tests.mutants

@@ -80,12 +80,17 @@ def test_all_units_are_reported_even_without_systemd(monkeypatch: pytest.MonkeyP
 def test_the_output_of_nmcli_is_parsed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    answers = {"device": "uuid-1\n", "connection": "manual\n10.0.0.2/24\n10.0.0.1\n\n"}
+    answers = {
+        "device": "uuid-1\n10.0.0.1\n10.0.0.1 | 10.0.0.3\n",
+        "connection": "manual\n10.0.0.2/24\n10.0.0.1\n\n",
+    }
     monkeypatch.setattr(
         survey, "output", lambda *words: next(answers[word] for word in words if word in answers)
     )
     assert survey.connection("eth0") == {
         "uuid": "uuid-1",
+        "gateway": "10.0.0.1",
+        "dns": ["10.0.0.1", "10.0.0.3"],
         "ipv4.method": "manual",
         "ipv4.addresses": "10.0.0.2/24",
         "ipv4.gateway": "10.0.0.1",

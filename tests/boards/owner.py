@@ -38,7 +38,8 @@ def next_wheel(wheel: Path, directory: Path, version: str, *, crashes: bool = Fa
 class Owner:
     """The owner's releases, inventory and playbooks, and the measurements of each task.
 
-    `addresses` has the address of each board in the inventory, by number.
+    `addresses` has the address of each board in the inventory, by number, and `static_addresses`
+    those that the playbook must set.
     """
 
     def __init__(self, cluster: BoardCluster, directory: Path) -> None:
@@ -47,6 +48,7 @@ class Owner:
         self.deployment = cluster.deployment
         self._directory = directory
         self.addresses = {n: layout.board_address(n) for n in cluster.bench.numbers()}
+        self.static_addresses: dict[int, str] = {}
         self.write_inventory()
         self.old_tree = directory / RELEASE
         self.old_tree.mkdir()
@@ -81,6 +83,8 @@ class Owner:
     def write_inventory(self) -> None:
         """Write the inventory with the current `addresses`."""
         boards = {number: {"ansible_host": place} for number, place in self.addresses.items()}
+        for number, address in self.static_addresses.items():
+            boards[number]["raftpi_static_address"] = f"{address}/{layout.PREFIX_BITS}"
         self.deployment.write_inventory(boards)
 
     def nodes(self) -> dict[int, dict[str, Any]]:

@@ -52,7 +52,7 @@ class Board:
         supervise = (
             "join() { for file; do echo $$ >$file; done; }; directory=$1; shift; join $@\n"
             "while systemd-nspawn --quiet $directory --boot --register=no --keep-unit"
-            " --resolv-conf=off"
+            " --resolv-conf=off --capability=CAP_NET_ADMIN"
             f" --machine={self.name} --console=read-only"
             f" --network-namespace-path=/run/netns/{layout.board_namespace(self.number)};"
             " [ $? = 133 ]; do :; done"

@@ -27,6 +27,10 @@ PACKAGES = (
     "python3-starlette",
     "python3-uvicorn",
     "python3-prometheus-client",
+    # For the tests with the network services of Raspberry Pi OS, see home_network.py.
+    "network-manager",
+    "avahi-daemon",
+    "avahi-utils",
 )
 EXCLUDED_PATHS = (
     "/usr/share/man/*",
@@ -34,8 +38,16 @@ EXCLUDED_PATHS = (
     "/usr/share/info/*",
     "/usr/share/locale/*",
 )
-# Timers, and units that wait for a network manager or need a console.
+# A test that needs these starts them.
+NETWORK_UNITS = (
+    "NetworkManager.service",
+    "NetworkManager-wait-online.service",
+    "avahi-daemon.socket",
+    "avahi-daemon.service",
+)
+# Also timers, and units that wait for a network manager or need a console.
 MASKED_UNITS = (
+    *NETWORK_UNITS,
     "apt-daily.timer",
     "apt-daily-upgrade.timer",
     "dpkg-db-backup.timer",

@@ -61,6 +61,11 @@ def board_address(number: int) -> str:
     return f"10.77.0.{10 + number}"
 
 
+def mac_address(number: int) -> str:
+    """Return the MAC address of a board."""
+    return f"02:00:0a:4d:00:{10 + number:02x}"
+
+
 def board_namespace(number: int) -> str:
     """Return the name of the network namespace of a board."""
     return f"{NAME}-{board_name(number)}"

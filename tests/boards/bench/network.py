@@ -40,7 +40,7 @@ def create_cable(number: int) -> None:
     run(["ip", "netns", "add", namespace])
     # A board that is created again gets the same MAC address. Otherwise the others would send to
     # the old one for half a minute.
-    near = ["name", "eth0", "netns", namespace, "address", f"02:00:0a:4d:00:{10 + number:02x}"]
+    near = ["name", "eth0", "netns", namespace, "address", layout.mac_address(number)]
     far = ["name", layout.cable(number), "netns", layout.NAMESPACE]
     run(["ip", "link", "add", *near, "type", "veth", "peer", *far])
     connect_to_switch(layout.cable(number))
@@ -65,10 +65,15 @@ def plug(number: int) -> None:
     _ip(layout.NAMESPACE, "link", "set", layout.cable(number), "up")
 
 
+def remove_addresses(number: int) -> None:
+    """Remove all addresses of a board, and with them its routes."""
+    _ip(layout.board_namespace(number), "addr", "flush", "dev", "eth0")
+
+
 def change_address(number: int, address: str) -> None:
     """Give a board another address instead of its own, as a router may do. Its cable stays."""
     namespace = layout.board_namespace(number)
-    _ip(namespace, "addr", "flush", "dev", "eth0")
+    remove_addresses(number)
     _ip(namespace, "addr", "add", f"{address}/{layout.PREFIX_BITS}", "dev", "eth0")
 
 

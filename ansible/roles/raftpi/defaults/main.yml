@@ -72,6 +72,7 @@ raftpi_boot_lamp: "{{ raftpi_lamp }}"
 raftpi_tune_network: true
 # The fixed address of the board, like 192.168.1.11/24. "" changes nothing.
 raftpi_static_address: ""
+# The router and the name servers for it. If they are empty, the board keeps those that it has.
 raftpi_gateway: ""
 raftpi_dns: []
 # The interface for the fixed address. "" selects the one with ansible_host.

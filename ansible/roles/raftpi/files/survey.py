@@ -217,14 +217,23 @@ def interfaces(has_network_manager):
 
 
 def connection(interface):
-    """Return the NetworkManager connection of an interface, or None if it has none."""
-    uuid = output("nmcli", "-g", "GENERAL.CON-UUID", "device", "show", interface).strip()
+    """Return the NetworkManager connection of an interface, or None if it has none.
+
+    `gateway` and `dns` are in use now, and the other fields are the saved settings.
+    """
+    now = ("GENERAL.CON-UUID", "IP4.GATEWAY", "IP4.DNS")
+    uuid, gateway, dns = nmcli_fields("device", interface, now).values()
     if not uuid or uuid == "--":
         return None
     fields = ("ipv4.method", "ipv4.addresses", "ipv4.gateway", "ipv4.dns")
-    lines = output("nmcli", "-e", "no", "-g", ",".join(fields), "connection", "show", uuid)
-    values = [*lines.splitlines(), *[""] * len(fields)]
-    return {"uuid": uuid} | dict(zip(fields, values, strict=False))
+    saved = nmcli_fields("connection", uuid, fields)
+    return {"uuid": uuid, "gateway": gateway, "dns": dns.replace("|", " ").split()} | saved
+
+
+def nmcli_fields(kind, name, fields):
+    """Return these fields of a device or a connection, with "" for those that it does not have."""
+    lines = output("nmcli", "-e", "no", "-g", ",".join(fields), kind, "show", name).splitlines()
+    return dict(zip(fields, [*lines, *[""] * len(fields)], strict=False))
 
 
 def output(*command):

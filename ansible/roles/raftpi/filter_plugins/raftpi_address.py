@@ -34,22 +34,38 @@ def interface(interfaces, wanted, static, reached_at):
     )
 
 
-def address_words(found, static, gateway, dns, reached_at=""):
+def address_words(found, static, gateway, dns, in_use=()):
     """Return the arguments of `nmcli connection modify`, or [] if nothing must be changed.
 
-    An address that is still in use stays beside the new one: every present address until the board
-    has the new one, and then only `reached_at`, with which Ansible reaches the board.
+    Every present address stays until the board has the new one, and then only those `in_use`. The
+    gateway and the name servers that DHCP has set stay, unless others are given.
     """
-    others = [one for one in found.get("addresses", []) if one != static]
-    if static in found.get("addresses", []):
-        others = [one for one in others if one.split("/")[0] == reached_at]
-    wanted = {"ipv4.addresses": ",".join([static, *others]), "ipv4.method": "manual"}
+    present = found["addresses"]
+    if static in present:
+        addresses = [one for one in present if one == static or one.split("/")[0] in in_use]
+    else:
+        # To put the new one first, NetworkManager would delete the present one for a moment. Linux
+        # then deletes the new one too, unless the sysctl promote_secondaries is set.
+        addresses = [*present, static]
+    if found["ipv4.method"] == "auto":
+        gateway, dns = gateway or found["gateway"], dns or found["dns"]
+    wanted = {"ipv4.addresses": ",".join(addresses), "ipv4.method": "manual"}
     if gateway:
         wanted["ipv4.gateway"] = gateway
     if dns:
         wanted["ipv4.dns"] = ",".join(dns)
-    same = all(found.get(name, "").replace(" ", "") == value for name, value in wanted.items())
-    return [] if same else [word for pair in wanted.items() for word in pair]
+    is_saved = all(found[name].replace(" ", "") == value for name, value in wanted.items())
+    # An interrupted run may have saved settings that the board does not use yet.
+    return [] if is_saved and addresses == present else _words(wanted)
+
+
+def old_address_words(found):
+    """Return the arguments of `nmcli connection modify` that undo those of `address_words`."""
+    return _words({name: value for name, value in found.items() if name.startswith("ipv4.")})
+
+
+def _words(settings):
+    return [word for pair in settings.items() for word in pair]
 
 
 class FilterModule:
@@ -57,4 +73,8 @@ class FilterModule:
 
     def filters(self):
         """Return the filters by name."""
-        return {"raftpi_interface": interface, "raftpi_address_words": address_words}
+        return {
+            "raftpi_interface": interface,
+            "raftpi_address_words": address_words,
+            "raftpi_old_address_words": old_address_words,
+        }

@@ -1,11 +1,47 @@
 ---
-# The old address stays beside the new one, so this interrupts no connection. The next run after a
-# change of ansible_host removes it.
-- name: Set the static address
-  ansible.builtin.command:
-    argv: "{{ ['nmcli', 'connection', 'modify', raftpi_own_interface.uuid] + raftpi_address_words }}"
+# The old address stays beside the new one, so this interrupts no connection. A later run removes it,
+# when neither Ansible nor the daemon uses it.
+- name: Print the settings for the static address
+  ansible.builtin.debug:
+    msg: "{{ raftpi_own_interface.name }} would get: {{ raftpi_address_words | join(' ') }}"
   changed_when: true
+  when: ansible_check_mode
 
-- name: Use the static address
-  ansible.builtin.command: nmcli device reapply {{ raftpi_own_interface.name }}
-  changed_when: true
+- name: Change the settings of NetworkManager
+  when: not ansible_check_mode
+  vars:
+    raftpi_modify: [nmcli, connection, modify, "{{ raftpi_own_interface.uuid }}"]
+  block:
+    - name: Set the static address
+      ansible.builtin.command:
+        argv: "{{ raftpi_modify + raftpi_address_words }}"
+      changed_when: true
+
+    # If ansible_host is a name, ssh may use the address that is removed. The next task connects again.
+    - name: Use the static address
+      ansible.builtin.command: nmcli device reapply {{ raftpi_own_interface.name }}
+      changed_when: true
+      ignore_unreachable: true
+
+    # NetworkManager first asks whether another device has it (RFC 5227), and reports no error if so.
+    - name: Wait until the board has the address (FAILED - RETRYING means not yet)
+      ansible.builtin.command: ip -4 -brief address show {{ raftpi_own_interface.name }}
+      register: raftpi_own_addresses
+      changed_when: false
+      until: raftpi_static_address in (raftpi_own_addresses.stdout | default('')).split()
+      delay: 1
+      retries: 10
+  rescue:
+    - name: Put the old network settings back
+      ansible.builtin.command:
+        argv: "{{ item }}"
+      loop:
+        - "{{ raftpi_modify + raftpi_own_interface | raftpi_old_address_words }}"
+        - [nmcli, device, reapply, "{{ raftpi_own_interface.name }}"]
+      changed_when: true
+
+    - name: Print why the address was not set
+      ansible.builtin.fail:
+        msg: >-
+          it did not get the address {{ raftpi_static_address }}.
+          {{ ansible_failed_result.stderr | default('Does another device have it? See: journalctl -u NetworkManager', true) }}

@@ -24,7 +24,11 @@
       ansible.builtin.set_fact:
         raftpi_address_words: >-
           {{ raftpi_own_interface | raftpi_address_words(raftpi_static_address, raftpi_gateway, raftpi_dns | raftpi_list,
-          ansible_host | default('')) }}
+          [ansible_host | default('')] + raftpi_listens_at) }}
+      vars:
+        raftpi_listens_at: >-
+          {{ raftpi_survey.settings.member | default([]) | selectattr('id', 'equalto', raftpi_me.id)
+          | map(attribute='peer') | map('urlsplit', 'hostname') | list }}
 
 - name: Create the directory for settings of systemd
   ansible.builtin.file:

@@ -1,5 +1,11 @@
 ---
 # Give a board its settings and its release, and restart the services that need it.
+
+# When an old address is removed, the connections that the daemon has opened from it break.
+- name: Transfer the leadership before a change of address
+  ansible.builtin.import_tasks: transfer.yml
+  when: "'address' in raftpi_changes"
+
 - name: Set the static address
   ansible.builtin.import_tasks: address.yml
   when: "'address' in raftpi_changes"
@@ -65,12 +71,9 @@
   changed_when: true
   when: raftpi_has_next_keys
 
-# Then the others have a new leader at once. If this fails, the daemon does it when it stops.
-- name: Transfer the leadership to another board
-  ansible.builtin.command: /usr/local/bin/raftpi transfer
-  changed_when: true
-  failed_when: false
-  when: "'daemon' in raftpi_changes and raftpi_status_before.stdout | default('') | raftpi_leads(raftpi_me.id)"
+- name: Transfer the leadership before a restart
+  ansible.builtin.import_tasks: transfer.yml
+  when: "'daemon' in raftpi_changes and 'address' not in raftpi_changes"
 
 # It reports that it is ready when it has read its data and listens. A new place for backups needs no
 # restart.
