@@ -84,7 +84,7 @@ coverage: browser-environment metrics-environment ansible-environment playground
 	@$(run) coverage combine --quiet
 	@$(run) coverage report
 
-soak: test-environment ## Run the tests that take hours
+soak: browser-environment playground ## Run the tests that take hours
 	@$(run) pytest -m 'soak and not boards' $(PYTEST_ARGS)
 
 greenhouse: test-environment ## Test the example of a greenhouse while boards are killed (five minutes)

@@ -23,6 +23,15 @@ return times.sort((a, b) => a - b)[50];
 """
 
 
+def test_a_first_visit_stays_within_its_size(
+    visit: Callable[..., Visitor], server: StaticServer
+) -> None:
+    expect_leader(visit().page)
+    assert 0 < server.sent_bytes < FIRST_LOAD_BYTES
+
+
+# These times are for two cores without other work, which CI does not promise.
+@pytest.mark.soak
 def test_the_figures_in_the_readme(
     visit: Callable[..., Visitor], server: StaticServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -42,7 +51,6 @@ def test_the_figures_in_the_readme(
             f"\nfirst load {first_bytes / 1e6:.1f} MB, {first_s:.1f} s; reload {reload_s:.1f} s; "
             f"put {put_ms:.1f} ms"
         )
-    assert first_bytes < FIRST_LOAD_BYTES
     assert first_s < FIRST_LOAD_S
     assert reload_s < RELOAD_S
     assert put_ms < PUT_MS
