@@ -9,7 +9,7 @@ from raftpi.sim.run import run_seed, run_seeds
 from tests.mutants.mutant import COORDINATION_RUNS
 
 WHOLE_RUNS = PlanOverrides(coordination=True)
-QUICK_COUNT = 150
+QUICK_COUNT = 200
 SOAK_COUNT = 10_000
 
 
