@@ -25,11 +25,13 @@
         group: root
         mode: "0644"
 
+    # One board at a time: this keeps its SD card busy, and every write waits for those of a majority.
     - name: Unpack and compile the release
       ansible.builtin.script:
         cmd: unpack_release.py {{ raftpi_release_directory }}.whl {{ raftpi_release_directory }}
         executable: /usr/bin/python3
       changed_when: true
+      throttle: 1
 
 # Because of the slash at the end, a missing directory is created.
 - name: Install the completion for bash
