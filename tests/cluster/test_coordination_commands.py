@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from raftpi.client import Client
-from raftpi.local_cluster.cluster import LocalCluster, leader_of
+from raftpi.local_cluster.cluster import LocalCluster
 from tests import ROOT
-from tests.cluster.waiting import wait_until
+from tests.cluster.waiting import wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
 
@@ -110,16 +110,17 @@ def test_a_board_without_majority_ends_the_program_and_another_one_continues(
     assert line(second) == "runs"
 
 
+@pytest.mark.alone  # the shortest time to live leaves less than half a second for a renewal
 def test_a_new_leader_does_not_disturb_the_program(three: LocalCluster, lock: Start) -> None:
     first = lock("1500ms")
     assert line(first) == "runs"
     for _ in range(3):
-        leader = leader_of(three.statuses())
-        assert leader is not None
-        three.kill(leader.id)
-        three.wait_for_leader()
-        three.start_node(leader.id)
-    assert first.poll() is None
+        # Until the last leader follows the new one, another failure would leave no majority.
+        leader = wait_until_whole(three)
+        three.kill(leader)
+        with pytest.raises(subprocess.TimeoutExpired):
+            first.wait(1.5)  # so long it can only run if the new leader renews the lock
+        three.start_node(leader)
 
 
 def test_a_watch_has_every_change_once_while_nodes_fail(three: LocalCluster, start: Start) -> None:
