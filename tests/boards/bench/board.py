@@ -155,8 +155,11 @@ class Board:
 
         Raises CommandFailed if there is none.
         """
-        for pid in network.processes(layout.board_namespace(self.number)):
-            if _container_pid(pid) == container_pid:
+        # Not by the network namespace, because a service with PrivateNetwork has its own.
+        first = self.init_pid()
+        namespace = _pid_namespace(first) if first else None
+        for pid in (int(path.name) for path in Path("/proc").glob("[0-9]*")):
+            if _container_pid(pid) == container_pid and _pid_namespace(pid) == namespace:
                 return pid
         raise CommandFailed(f"{self.name} has no process {container_pid}")
 
@@ -238,6 +241,14 @@ class Board:
         if self._disk.is_mount():
             attempt(["umount", str(self._disk)])
         return not self._disk.is_mount()
+
+
+def _pid_namespace(pid: int) -> str:
+    """Return the name of a process's pid namespace, or "" if it has ended."""
+    try:
+        return Path(f"/proc/{pid}/ns/pid").readlink().name
+    except (FileNotFoundError, ProcessLookupError):
+        return ""
 
 
 def _container_pid(pid: int) -> int | None:
