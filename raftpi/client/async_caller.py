@@ -79,6 +79,9 @@ class AsyncCaller(Caller):
         self._events: list[CallEvent] = []
         self._has_news = asyncio.Event()
 
+    def now_us(self) -> int:
+        return clock.now_us()
+
     def next_id(self) -> int:
         self._request_ids.append(self._connections.next_id(self))
         return self._request_ids[-1]

@@ -2,16 +2,16 @@
 
 `Client` and `AsyncClient` make the same calls. Each call is a generator that says until when to
 wait, and is sent what has happened. `Client` waits in the calling thread (`connection.py`), and
-`AsyncClient` in a coroutine (`async_caller.py`).
+`AsyncClient` in a coroutine (`async_caller.py`). A call gets the time and random numbers from its
+caller, so the simulator can make the same calls.
 """
 
-import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass
+from random import Random, SystemRandom
 from typing import TypeAlias, TypeVar
 
-from raftpi import clock
 from raftpi.client.connection_events import (
     ConnectionEvent,
     EndpointLost,
@@ -31,10 +31,6 @@ from raftpi.transport.client_protocol import (
 
 T = TypeVar("T")
 
-# Random numbers of the kernel differ in all callers, also after a fork and in the workers of a page
-# that were started from the same memory snapshot.
-_RANDOM = secrets.SystemRandom()
-
 OnPending = Callable[[str], None]
 
 
@@ -48,7 +44,7 @@ class ReplyReceived:
 
 CallEvent = RequestSent | ReplyReceived | EndpointLost
 
-# A call under way. It yields until when to wait, in microseconds of `raftpi.clock`, and is sent
+# A call under way. It yields until when to wait, in microseconds of `Caller.now_us`, and is sent
 # what has happened: perhaps nothing, perhaps before that time. It returns the result of the call.
 Steps: TypeAlias = Generator[int, Sequence[CallEvent], T]
 
@@ -64,11 +60,6 @@ def call_event(event: ConnectionEvent) -> CallEvent:
     return ReplyReceived(endpoint=event.endpoint, reply=reply)
 
 
-def random_session_id() -> int:
-    """Return a random id of 63 bits that is not 0."""
-    return secrets.randbits(SESSION_ID_BITS) or 1
-
-
 class Caller(ABC):
     """Makes one call at a time, and remembers for the next one what it has learned.
 
@@ -81,15 +72,23 @@ class Caller(ABC):
         endpoints: Sequence[str],
         is_closing: Callable[[], bool],
         latest: LatestCluster | None = None,
+        random: Random | None = None,
     ) -> None:
         """`endpoints` as `parse_endpoints` returns them. Calls end once `is_closing()` is True.
 
-        All callers of a client share `latest`.
+        All callers of a client share `latest`. `random` is for the simulator. The numbers of the
+        kernel, which are the default, differ in all callers: also after a fork, and in the workers
+        of a page that were started from the same memory snapshot.
         """
+        self.random = random or SystemRandom()
         self.reasons: dict[str, str] = {}
         self.nodes = KnownNodes(endpoints, latest)
         self.session: ClientSession | None = None
         self.is_closing = is_closing
+
+    @abstractmethod
+    def now_us(self) -> int:
+        """Return the time of a clock that never jumps back, and goes on in a suspended machine."""
 
     @abstractmethod
     def wake(self) -> None:
@@ -107,6 +106,10 @@ class Caller(ABC):
         """Do the same as `send_frame` for a request that is not packed yet."""
         return self.send_frame(endpoint, request.request_id, pack_request(request), now_us)
 
+    def new_session_id(self) -> int:
+        """Return a random id that is not 0."""
+        return self.random.getrandbits(SESSION_ID_BITS) or 1
+
     def ask_leader(
         self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
     ) -> Steps[tuple[SuccessReply, int]]:
@@ -115,12 +118,12 @@ class Caller(ABC):
         `on_pending` is called with the reason for waiting, each time that it changes. Raises
         Refused, Timeout, Unavailable and UsageError.
         """
-        now_us = clock.now_us()
+        now_us = self.now_us()
         retrying = RetryingCall(
             call,
             self.nodes,
             next_id=self.next_id,
-            random=_RANDOM,
+            random=self.random,
             now_us=now_us,
             timeout_us=timeout_us,
         )
@@ -142,7 +145,7 @@ class Caller(ABC):
                 retrying.give_up("before the client was closed", "the client was closed")
                 continue
             events = yield retrying.next_deadline_us()
-            now_us = clock.now_us()
+            now_us = self.now_us()
             for event in events:
                 _report(retrying, event, now_us)
 
@@ -155,9 +158,7 @@ class Caller(ABC):
         result is also [] if `is_over()` is True after a `wake`.
         """
         received: list[tuple[str, Reply | None]] = []
-        while (
-            not received and clock.now_us() < until_us and not self.is_closing() and not is_over()
-        ):
+        while not received and self.now_us() < until_us and not self.is_closing() and not is_over():
             for event in (yield until_us):
                 if isinstance(event, EndpointLost):
                     self.reasons[event.endpoint] = event.reason

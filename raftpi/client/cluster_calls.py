@@ -8,8 +8,7 @@ They raise the exceptions that `Client` documents.
 from contextlib import suppress
 from dataclasses import replace
 
-from raftpi import clock
-from raftpi.client.caller import Caller, Steps, random_session_id
+from raftpi.client.caller import Caller, Steps
 from raftpi.client.known_nodes import Address, KnownNodes, no_reply_problem, parse_endpoints
 from raftpi.client.retries import MembershipCall, PlainCall, ReadCall, TransferCall
 from raftpi.command import Delete, Get, Stamp, pack_command
@@ -44,7 +43,7 @@ def survey(caller: Caller, timeout_us: int) -> Steps[list[NodeStatus | Offline]]
 
     Waits at most `timeout_us`, and at most half a second after the latest answer.
     """
-    running = _Survey(caller, clock.now_us() + timeout_us)
+    running = _Survey(caller, caller.now_us() + timeout_us)
     running.ask_all()
     while running.open and (replies := (yield from caller.replies(running.until_us))):
         for endpoint, reply in replies:
@@ -79,7 +78,7 @@ class _Survey:
             for kind in (DiscoverRequest, StatusRequest):
                 request_id = self._caller.next_id()
                 self._request_ids.add(request_id)
-                self._caller.send(endpoint, kind(request_id=request_id), clock.now_us())
+                self._caller.send(endpoint, kind(request_id=request_id), self._caller.now_us())
 
     def receive(self, endpoint: str, reply: Reply | None) -> None:
         """Handle a reply, or None for an endpoint that gives none."""
@@ -95,7 +94,7 @@ class _Survey:
         status = _status_in(reply) if isinstance(reply, SuccessReply) else None
         if status is not None:
             self.statuses[status.id] = status
-            self.until_us = min(self.until_us, clock.now_us() + MORE_ANSWERS_US)
+            self.until_us = min(self.until_us, self._caller.now_us() + MORE_ANSWERS_US)
 
 
 def timeline(caller: Caller, index: int, timeout_us: int) -> Steps[tuple[EntryTimes, ...]]:
@@ -105,12 +104,12 @@ def timeline(caller: Caller, index: int, timeout_us: int) -> Steps[tuple[EntryTi
     first question, because the connection is open then. Its answer is assumed to be from the middle
     between request and reply; `doubt_us` is half of that time.
     """
-    running = _Timeline(caller, index, clock.now_us() + timeout_us)
+    running = _Timeline(caller, index, caller.now_us() + timeout_us)
     running.ask_new_endpoints()
     while running.open and (replies := (yield from caller.replies(running.until_us))):
         for endpoint, reply in replies:
             running.receive(endpoint, reply)
-    now_us = clock.now_us()
+    now_us = caller.now_us()
     return tuple(
         _aged(times, now_us - answered_us)
         for _, (answered_us, times) in sorted(running.found.items())
@@ -139,11 +138,11 @@ class _Timeline:
                 self._known.add(endpoint)
                 self.open.add(endpoint)
                 question = DiscoverRequest(request_id=self._caller.next_id())
-                self._caller.send(endpoint, question, clock.now_us())
+                self._caller.send(endpoint, question, self._caller.now_us())
 
     def receive(self, endpoint: str, reply: Reply | None) -> None:
         """Handle a reply, or None for an endpoint that gives none."""
-        now_us = clock.now_us()
+        now_us = self._caller.now_us()
         if isinstance(reply, DiscoverReply):
             self._caller.nodes.learn(endpoint, reply)
             request_id = self._caller.next_id()
@@ -166,26 +165,26 @@ class _Timeline:
 
 def members(caller: Caller, timeout_us: int) -> Steps[list[Address]]:
     """Return every member, sorted by id. Raises Unavailable if no node answers."""
-    yield from _learn_members(caller, clock.now_us() + timeout_us)
+    yield from _learn_members(caller, caller.now_us() + timeout_us)
     return [address for _, address in sorted(caller.nodes.members.items())]
 
 
 def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[None]:
     """Transfer leadership to a node, or to the follower with the most up-to-date log."""
     if node is not None:
-        yield from _look_for(caller, node, clock.now_us() + timeout_us)
+        yield from _look_for(caller, node, caller.now_us() + timeout_us)
     yield from caller.ask_leader(TransferCall(node, caller.nodes), timeout_us)
 
 
 def change_members(caller: Caller, verb: str, node: int | str, timeout_us: int) -> Steps[None]:
     """Change the membership of one node."""
-    yield from _look_for(caller, node, clock.now_us() + timeout_us)
+    yield from _look_for(caller, node, caller.now_us() + timeout_us)
     yield from caller.ask_leader(MembershipCall(verb, node, caller.nodes), timeout_us)
 
 
 def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
     """Put the highest feature level in force that all members know. Return the level."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     # This finds the leader. One of the first release would not answer the request below.
     yield from caller.ask_leader(ReadCall(Get(key=b"?")), timeout_us)
     leader = yield from _leader_status(caller, until_us)
@@ -194,13 +193,13 @@ def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
             f"{leader.name} runs an older release: upgrade it, then run `raftpi upgrade finish`"
         )
     call = PlainCall(lambda request_id: UpgradeRequest(request_id=request_id))
-    yield from caller.ask_leader(call, max(0, until_us - clock.now_us()))
+    yield from caller.ask_leader(call, max(0, until_us - caller.now_us()))
     return (yield from _leader_status(caller, until_us)).level
 
 
 def _leader_status(caller: Caller, until_us: int) -> Steps[NodeStatus]:
     request = StatusRequest(request_id=0)
-    left_us = until_us - clock.now_us()
+    left_us = until_us - caller.now_us()
     reply = yield from ask_node(caller, caller.nodes.leader, request, left_us)
     return unpack_status(reply.body)
 
@@ -216,7 +215,8 @@ def refusal(caller: Caller, node: int | str, timeout_us: int) -> Steps[str]:
 
     It is sent a write that changes nothing.
     """
-    command = pack_command(Stamp(random_session_id(), 1, 1, 0), Delete(key=b"?", revision=1 << 62))
+    stamp = Stamp(caller.new_session_id(), 1, 1, 0)
+    command = pack_command(stamp, Delete(key=b"?", revision=1 << 62))
     try:
         request = CommandRequest(request_id=0, command=command)
         yield from ask_node(caller, node, request, timeout_us)
@@ -228,12 +228,12 @@ def refusal(caller: Caller, node: int | str, timeout_us: int) -> Steps[str]:
 
 def crash(caller: Caller, node: int | str, down_ms: int, timeout_us: int) -> Steps[None]:
     """Kill the process of one node. Return when it is dead."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     # This opens the connection. Afterwards its end means that the process has died.
     yield from ask_node(caller, node, StatusRequest(request_id=0), timeout_us)
     with suppress(Unavailable):
         request = CrashRequest(request_id=0, down_ms=down_ms)
-        yield from ask_node(caller, node, request, until_us - clock.now_us())
+        yield from ask_node(caller, node, request, until_us - caller.now_us())
 
 
 def held_log(
@@ -241,7 +241,7 @@ def held_log(
 ) -> Steps[HeldLog]:
     """Return the log entries that the node at an endpoint has in memory."""
     [where] = parse_endpoints([endpoint])
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     request = EntriesRequest(request_id=0, first=first, last=last)
     reply = yield from _ask(caller, "the node", where, request, until_us, timeout_us)
     return unpack_held_log(reply.body)
@@ -255,7 +255,7 @@ def ask_node(
     Raises UsageError if there is no such node, Refused if it rejects the request, Unavailable if
     there is no connection to it, and Timeout if it does not answer.
     """
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     if not caller.nodes.members:
         yield from _learn_members(caller, until_us)
     yield from _look_for(caller, node, until_us)
@@ -293,7 +293,7 @@ def _ask(
     timeout_us: int,
 ) -> Steps[SuccessReply]:
     request = replace(request, request_id=caller.next_id())
-    caller.send(endpoint, request, clock.now_us())
+    caller.send(endpoint, request, caller.now_us())
     while replies := (yield from caller.replies(until_us)):
         for where, reply in replies:
             if where != endpoint:
@@ -327,7 +327,7 @@ def _look_for(caller: Caller, node: int | str, until_us: int) -> Steps[None]:
 def _learn_members(caller: Caller, until_us: int) -> Steps[None]:
     awaited = set(caller.nodes.endpoints())
     for endpoint in caller.nodes.endpoints():
-        caller.send(endpoint, DiscoverRequest(request_id=caller.next_id()), clock.now_us())
+        caller.send(endpoint, DiscoverRequest(request_id=caller.next_id()), caller.now_us())
     while awaited and (replies := (yield from caller.replies(until_us))):
         for endpoint, reply in replies:
             if isinstance(reply, DiscoverReply):

@@ -531,6 +531,9 @@ class ClusterConnection(Caller):
         """Let the call that is under way continue at once. Any thread may do this."""
         self._wakeup.set()
 
+    def now_us(self) -> int:
+        return clock.now_us()
+
     def next_id(self) -> int:
         return next(self._ids)
 

@@ -6,8 +6,7 @@ documents.
 
 from dataclasses import dataclass
 
-from raftpi import clock
-from raftpi.client.caller import Caller, OnPending, Steps, random_session_id
+from raftpi.client.caller import Caller, OnPending, Steps
 from raftpi.client.retries import ReadCall, WriteCall
 from raftpi.command import (
     CompareAndSwap,
@@ -82,12 +81,12 @@ def commit(
     `may_repeat`: it does no harm if the command runs again after the cluster has forgotten the
     session.
     """
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     while True:
-        call = WriteCall(operation, caller.session, random_session_id)
+        call = WriteCall(operation, caller.session, caller.new_session_id)
         try:
             reply, sent_count = yield from caller.ask_leader(
-                call, max(0, until_us - clock.now_us()), on_pending
+                call, max(0, until_us - caller.now_us()), on_pending
             )
         finally:
             caller.session = call.session
@@ -165,15 +164,15 @@ def list_page(
 
 def list_all(caller: Caller, prefix: Text, timeout_us: int) -> Steps[list[Entry]]:
     """Return all entries with a prefix. All requests for them share the timeout."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     entries: list[Entry] = []
     after: bytes | None = b""
     try:
         while after is not None:
-            page, after = yield from list_page(caller, prefix, after, until_us - clock.now_us())
+            page, after = yield from list_page(caller, prefix, after, until_us - caller.now_us())
             entries += page
     except (Timeout, Unavailable) as error:
-        if not entries or clock.now_us() < until_us:
+        if not entries or caller.now_us() < until_us:
             raise
         raise Timeout(
             f"only {len(entries)} entries were read within {timeout_us / 1_000_000:g} s; "

@@ -8,7 +8,6 @@ import os
 from collections.abc import Callable, Sequence
 from weakref import WeakSet
 
-from raftpi import clock
 from raftpi.client.caller import Caller, OnPending, ReplyReceived, Steps
 from raftpi.client.key_value_calls import PAGE_COUNT, commit, list_page
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
@@ -127,15 +126,15 @@ def put(
 
 def delete_prefix(caller: Caller, prefix: bytes, timeout_us: int) -> Steps[int]:
     """Delete all keys with a prefix. Return how many there were."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     count = 0
     while True:
         try:
             command = Transaction(operations=(DeletePrefix(prefix=prefix),))
-            result = yield from run_command(caller, command, until_us - clock.now_us())
+            result = yield from run_command(caller, command, until_us - caller.now_us())
         except Refused:
             # Perhaps there are too many keys for one transaction. Then the first of them go alone.
-            page, last = yield from list_page(caller, prefix, b"", until_us - clock.now_us())
+            page, last = yield from list_page(caller, prefix, b"", until_us - caller.now_us())
             if last is None and len(page) < PAGE_COUNT:
                 raise
             size_bytes, operations = 0, []
@@ -144,7 +143,7 @@ def delete_prefix(caller: Caller, prefix: bytes, timeout_us: int) -> Steps[int]:
                 if size_bytes <= DELETED_BYTES:
                     operations.append(Delete(key=entry.key))
             command = Transaction(operations=tuple(operations))
-            result = yield from run_command(caller, command, until_us - clock.now_us())
+            result = yield from run_command(caller, command, until_us - caller.now_us())
             assert isinstance(result, Changed)
             count += result.count
         else:
@@ -208,21 +207,21 @@ class RenewedLeases:
         self.ending[trust.lease] = trust
         self.wake()
 
-    def keep(self, trust: LeaseTrust, ttl_us: int) -> None:
+    def keep(self, trust: LeaseTrust, ttl_us: int, now_us: int) -> None:
         """Let a lease run out to which nothing belongs, unless `reuse` takes it before.
 
         `ttl_us` is the time to live that was requested for it.
         """
         self.renewed.pop(trust.lease, None)
         for lease, (_, kept) in list(self._kept.items()):
-            if not kept.is_trusted(clock.now_us()):
+            if not kept.is_trusted(now_us):
                 self._kept.pop(lease, None)
         self._kept[trust.lease] = (ttl_us, trust)
 
-    def reuse(self, ttl_us: int) -> LeaseTrust | None:
+    def reuse(self, ttl_us: int, now_us: int) -> LeaseTrust | None:
         """Return a kept lease for which this time to live was requested, and renew it again."""
         for lease, (requested_us, trust) in list(self._kept.items()):
-            is_good = trust.left_us(clock.now_us()) * 100 >= trust.ttl_us * REUSE_PERCENT
+            is_good = trust.left_us(now_us) * 100 >= trust.ttl_us * REUSE_PERCENT
             if requested_us == ttl_us and is_good and self._kept.pop(lease, None) is not None:
                 self.add(trust)
                 return trust
@@ -262,7 +261,7 @@ def _do_nothing() -> None:
 def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     """Wait until something is due: renew leases, or end one."""
     leases.wake = caller.wake
-    now_us = clock.now_us()
+    now_us = caller.now_us()
     next_us = min((trust.next_renewal_us for trust in leases.trusted(now_us)), default=FOREVER_US)
     if next_us <= now_us:
         yield from _renew(caller, leases)
@@ -270,7 +269,7 @@ def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
         trust = next(iter(leases.ending.values()))
         timeout_us = min(next_us - now_us, END_US)
         is_ended = yield from _try(caller, EndLease(lease=trust.lease), timeout_us)
-        if is_ended or clock.now_us() >= trust.trusted_until_us:  # then it ends by itself
+        if is_ended or caller.now_us() >= trust.trusted_until_us:  # then it ends by itself
             leases.ending.pop(trust.lease)
     else:
         yield next_us
@@ -279,9 +278,9 @@ def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
 def finish(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     """End the remaining leases of a closed client, as far as that is possible quickly."""
     leases.is_finishing = True
-    until_us = clock.now_us() + CLOSING_US
+    until_us = caller.now_us() + CLOSING_US
     for lease in list(leases.ending):
-        yield from _try(caller, EndLease(lease=lease), max(0, until_us - clock.now_us()))
+        yield from _try(caller, EndLease(lease=lease), max(0, until_us - caller.now_us()))
 
 
 def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
@@ -292,7 +291,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     """
     sent: dict[int, LeaseTrust] = {}
     while not leases.is_interrupted():
-        now_us = clock.now_us()
+        now_us = caller.now_us()
         trusted = leases.trusted(now_us)
         due = [trust for trust in trusted if trust.next_renewal_us <= now_us]
         if not due and all(trust.is_confirmed for trust in trusted):
@@ -324,7 +323,7 @@ def _take_answer(
     if isinstance(reply, DiscoverReply):
         caller.nodes.learn(endpoint, reply)
     elif trust is not None and isinstance(reply, SuccessReply):
-        trust.renewal_confirmed(reply.request_id, clock.now_us())
+        trust.renewal_confirmed(reply.request_id, caller.now_us())
         leases.leader = endpoint
     elif trust is not None and isinstance(reply, RejectedReply):
         trust.give_up(reply.reason)
@@ -346,9 +345,9 @@ def _try(caller: Caller, command: ClientCommand, timeout_us: int) -> Steps[bool]
 
 def grant(caller: Caller, leases: RenewedLeases, ttl_us: int, timeout_us: int) -> Steps[LeaseTrust]:
     """Return a new lease, which is renewed from now on."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     while True:
-        sent_us = clock.now_us()
+        sent_us = caller.now_us()
         command = Transaction(ttl_ms=_milliseconds(ttl_us))
         # If it runs twice, nobody knows the first lease, and it runs out.
         result = yield from run_command(
@@ -356,7 +355,7 @@ def grant(caller: Caller, leases: RenewedLeases, ttl_us: int, timeout_us: int) -
         )
         assert isinstance(result, Changed)
         trust = LeaseTrust(result.revision, result.ttl_ms * 1000, sent_us)
-        if trust.is_trusted(clock.now_us()):
+        if trust.is_trusted(caller.now_us()):
             leases.add(trust)
             return trust
         # The answer has taken too long. The next one comes from the new leader.
@@ -387,30 +386,30 @@ def acquire(
 
     `timeout_us` limits the time until the cluster has first answered. Raises LockTaken.
     """
-    began_us = clock.now_us()
+    began_us = caller.now_us()
     until_us = FOREVER_US if wait_us is None else began_us + wait_us
     answer_us = began_us + timeout_us
     while True:
-        trust = leases.reuse(ttl_us)
+        trust = leases.reuse(ttl_us, caller.now_us())
         if trust is None:
-            trust = yield from grant(caller, leases, ttl_us, answer_us - clock.now_us())
+            trust = yield from grant(caller, leases, ttl_us, answer_us - caller.now_us())
         claim = LockClaim(name, trust, value)
         is_held = False
         try:
             result = yield from run_command(
-                caller, claim.command(), max(0, answer_us - clock.now_us())
+                caller, claim.command(), max(0, answer_us - caller.now_us())
             )
             if isinstance(result, LockRequested):
                 claim.requested(result)
                 yield from _wait_for_grant(caller, claim, until_us)
-            is_held = claim.is_held(clock.now_us())
+            is_held = claim.is_held(caller.now_us())
         finally:
             if not is_held:
                 claim.release()
                 leases.end(trust, "the lock was not granted in time")
         if is_held:
             return claim
-        if isinstance(result, LockRequested) and clock.now_us() >= until_us:
+        if isinstance(result, LockRequested) and caller.now_us() >= until_us:
             readable = name.decode(errors="backslashreplace")
             raise LockTaken(f"somebody else holds the lock {readable}")
         # The lease has ended, and the place in the queue is lost, too. Another one begins.
@@ -431,7 +430,7 @@ def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[No
     # If it hangs, that must not take much longer than the leases of others live.
     watch.wait_us = min(watch.wait_us, claim.lease.ttl_us // 4)
     while claim.is_waiting:
-        now_us = clock.now_us()
+        now_us = caller.now_us()
         left_us = min(claim.lease.left_us(now_us), until_us - now_us)
         if left_us <= 0:
             return
@@ -448,7 +447,7 @@ def release(
     `ttl_us` is the time to live that was requested for the lock.
     """
     # Afterwards it ends by itself.
-    timeout_us = min(timeout_us, claim.lease.left_us(clock.now_us()))
+    timeout_us = min(timeout_us, claim.lease.left_us(caller.now_us()))
     unlock = claim.release()
     assert unlock is not None, "a lock that is held was requested"
     is_done = False
@@ -459,7 +458,7 @@ def release(
         pass
     finally:
         if is_done:
-            leases.keep(claim.lease, ttl_us)
+            leases.keep(claim.lease, ttl_us, caller.now_us())
         else:
             leases.end(claim.lease, "it is released")
 

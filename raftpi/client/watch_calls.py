@@ -5,14 +5,12 @@ everything, so another node can continue where the last one has stopped. The fun
 `caller.py` describes them.
 """
 
-import random
 from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 from operator import attrgetter
 
-from raftpi import clock
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.retries import ReadCall
 from raftpi.command import Get
@@ -149,7 +147,7 @@ def next_event(
 
     If the call is given up, no event is lost. Raises Refused if no node can serve the watch.
     """
-    until_us = FOREVER_US if timeout_us is None else clock.now_us() + timeout_us
+    until_us = FOREVER_US if timeout_us is None else caller.now_us() + timeout_us
     state.wake = caller.wake
     try:
         while not state.events and _goes_on(caller, state, until_us):
@@ -168,10 +166,10 @@ def read_locks(
     caller: Caller, prefix: bytes, timeout_us: int, *, exact: bool = False
 ) -> Steps[list[LockState]]:
     """Return all locks as they are now, sorted by name. Raises Timeout."""
-    until_us = clock.now_us() + timeout_us
+    until_us = caller.now_us() + timeout_us
     state = WatchState(locks=True, prefix=prefix, exact=exact, after=0)
     state.after = yield from current_revision(caller, timeout_us)
-    event = yield from next_event(caller, state, max(0, until_us - clock.now_us()))
+    event = yield from next_event(caller, state, max(0, until_us - caller.now_us()))
     if event is None or event.is_stale:
         raise Timeout("no node could answer in time (a read, so nothing changed)")
     return list(event.locks)
@@ -182,7 +180,7 @@ def _do_nothing() -> None:
 
 
 def _goes_on(caller: Caller, state: WatchState, until_us: int) -> bool:
-    return not state.is_closed and not caller.is_closing() and clock.now_us() < until_us
+    return not state.is_closed and not caller.is_closing() and caller.now_us() < until_us
 
 
 # --- one node ---------------------------------------------------------------------------------
@@ -190,7 +188,7 @@ def _goes_on(caller: Caller, state: WatchState, until_us: int) -> bool:
 
 def _wait(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
     """Wait until the node reports changes."""
-    left_us = until_us - clock.now_us()
+    left_us = until_us - caller.now_us()
     wait_us = left_us - MARGIN_US if left_us > 2 * MARGIN_US else left_us
     yield from _follow(caller, state, max(0, min(wait_us, state.wait_us)), until_us)
 
@@ -347,7 +345,7 @@ def _ask(
 
     Then the watch leaves this node, unless only the time of the call is over. Raises Refused.
     """
-    now_us = clock.now_us()
+    now_us = caller.now_us()
     request = replace(request, request_id=caller.next_id())
     caller.send(state.endpoint, request, now_us)
     answer_until_us = min(now_us + answer_us, until_us)
@@ -357,12 +355,12 @@ def _ask(
             if endpoint != state.endpoint:
                 continue
             if isinstance(reply, SuccessReply) and reply.request_id == request.request_id:
-                state.answered_us, state.has_begun = clock.now_us(), True
+                state.answered_us, state.has_begun = caller.now_us(), True
                 return reply
             if isinstance(reply, RejectedReply) and reply.request_id == request.request_id:
                 raise Refused(reply.reason)
             is_lost |= reply is None or reply.request_id == request.request_id
-    now_us = clock.now_us()
+    now_us = caller.now_us()
     is_silent = now_us > state.answered_us + state.wait_us + ANSWER_US
     if is_lost or now_us < until_us or is_silent:
         state.endpoint = ""
@@ -378,11 +376,11 @@ def _find_node(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
     Before that, the watch receives what a node without a quorum still knows. Raises Refused if all
     nodes that answer run an older release.
     """
-    state.failing_since_us = state.failing_since_us or clock.now_us()
+    state.failing_since_us = state.failing_since_us or caller.now_us()
     pause_us = PAUSE_US
     while _goes_on(caller, state, until_us):
         search = _Search(caller, state)
-        yield from search.run(min(until_us, clock.now_us() + SEARCH_US))
+        yield from search.run(min(until_us, caller.now_us() + SEARCH_US))
         state.searched_after = state.position()
         if search.found:
             state.endpoint, state.failing_since_us = search.found, 0
@@ -399,13 +397,13 @@ def _find_node(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
             state.endpoint = ""
             if state.events:
                 return
-        if not state.is_stale and clock.now_us() >= state.failing_since_us + STALE_AFTER_US:
+        if not state.is_stale and caller.now_us() >= state.failing_since_us + STALE_AFTER_US:
             if not state.has_begun:
                 search.refuse_older_releases()
             state.is_stale = True
             state.events.append(WatchEvent(revision=state.position(), is_stale=True))
             return
-        resume_us = min(until_us, clock.now_us() + pause_us)
+        resume_us = min(until_us, caller.now_us() + pause_us)
         while _goes_on(caller, state, resume_us):
             yield resume_us
         pause_us = min(2 * pause_us, MAX_PAUSE_US)
@@ -433,10 +431,10 @@ class _Search:
     def run(self, until_us: int) -> Steps[None]:
         """Ask the nodes that were given to the client, then all others."""
         caller, state = self._caller, self._state
-        others_us = min(until_us, clock.now_us() + GIVEN_FIRST_US)
+        others_us = min(until_us, self._caller.now_us() + GIVEN_FIRST_US)
         self._ask(caller.nodes.given)
         while not self.found and _goes_on(caller, state, until_us):
-            is_late = clock.now_us() >= others_us
+            is_late = self._caller.now_us() >= others_us
             if is_late or not self._waiting:
                 self._ask(caller.nodes.endpoints())
                 if not self._waiting:
@@ -459,7 +457,7 @@ class _Search:
     def _ask(self, endpoints: Iterable[str]) -> None:
         new = [endpoint for endpoint in endpoints if endpoint not in self._asked]
         self._asked.update(new)
-        random.shuffle(new)
+        self._caller.random.shuffle(new)
         for endpoint in new:
             # The name is empty, so no change belongs to it: only the revision matters here.
             probe = replace(
@@ -469,9 +467,9 @@ class _Search:
                 exact=True,
             )
             self._waiting[probe.request_id] = endpoint
-            self._caller.send(endpoint, probe, clock.now_us())
+            self._caller.send(endpoint, probe, self._caller.now_us())
             who = DiscoverRequest(request_id=self._caller.next_id())
-            self._caller.send(endpoint, who, clock.now_us())
+            self._caller.send(endpoint, who, self._caller.now_us())
 
     def _receive(self, endpoint: str, reply: Reply | None) -> None:
         if reply is None:
