@@ -278,7 +278,7 @@ class ClientRequests:
         elif not self._reject_all_if_unavailable(requests, applied_index, now_us, is_command=True):
             refusals = machine.refusals([command for _, command in requests])
             self._proposals += self._reject_invalid(requests, refusals)
-            self._proposed_bytes += size_bytes
+            self._proposed_bytes += size_bytes - sum([len(requests[at][1]) for at in refusals])
 
     def ask(
         self,
@@ -347,6 +347,7 @@ class ClientRequests:
         While the leader is about to change, everything stays in the queue. With `is_log_full`, the
         commands do.
         """
+        self.has_accepted_held = False
         if (self._queries or self._proposals) and waits_for_leader(self._raft, now_us):
             return
         if self._queries:
@@ -356,7 +357,6 @@ class ClientRequests:
             return
         proposals, self._proposals = self._proposals, []
         self._proposed_bytes = 0
-        self.has_accepted_held = False
         if self._refused.has_any(now_us):
             proposals = self._refuse_again(proposals)
         proposals, growth_bytes = self._hold_too_large(proposals, machine, now_us)
@@ -413,7 +413,6 @@ class ClientRequests:
             results = machine.apply_all(index, commands)
         else:
             results = [machine.apply_extended(e.index, e.term, e.command) for e in entries]
-        self._growth.applied(entries[-1].index)
         fresh = commands[max(0, self._recovered_index + 1 - index) :]
         self.acknowledged_bytes += sum(map(len, fresh))
         if not self.waiting.commands:
@@ -434,6 +433,10 @@ class ClientRequests:
             if request is not None:
                 add(CommandCommitted(request, index, acks, voter_count, result))
             index += 1
+
+    def release_growth(self, applied_index: int) -> None:
+        """Stop counting the growth of all entries up to this one, which may be of any kind."""
+        self._growth.applied(applied_index)
 
     def confirm_reads(self, output: Output) -> None:
         """Record which queries have got their read index, and which have lost it."""

@@ -600,6 +600,7 @@ class Node:
                         self._configure_machine(entry.configuration)
                         self._applied_configuration = (entry.index, entry.configuration)
             self.applied_index = entries[-1].index
+        self._requests.release_growth(self.applied_index)
         self._snapshots.applied(committed)
         if self.machine.level > FIRST_LEVEL:
             self._leases.commands_applied(self.machine, now_us)
@@ -638,6 +639,7 @@ class Node:
         self.machine = installed.machine
         self._configure_machine(snapshot.configuration)
         self.applied_index = snapshot.index
+        self._requests.release_growth(self.applied_index)
         self._applied_configuration = (snapshot.configuration_index, snapshot.configuration)
         self.watches.machine_replaced(now_us)
         if self.machine.level != self._reported_level:

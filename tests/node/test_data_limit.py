@@ -1,8 +1,10 @@
 """The limit on the data: what is refused, what is not, and who decides."""
 
+import pytest
+
 from raftpi.command import Delete, Put, Stamp, Written, pack_command, unpack_result
 from raftpi.coordination import Transaction, pack_extended
-from raftpi.node import CommandCommitted, RequestRejected
+from raftpi.node import CommandCommitted, RequestRejected, client_requests
 from raftpi.node.data_limit import REPORT_INTERVAL_US, MemberLimits
 from raftpi.node.status import status_of
 from raftpi.raft.messages import MemberReport
@@ -228,3 +230,36 @@ def test_a_node_whose_data_exceeds_its_limit_needs_manual_action():
     set_limit(cluster, leader, size(cluster, leader) - 1)
     needed = status_of(cluster.node(leader), name="pi1", now_us=now_us).needs_person
     assert "store.limit_bytes" in needed
+
+
+@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize("overwrite_count", [0, 10])
+def test_the_data_can_grow_after_a_restart_of_all_nodes(count, overwrite_count):
+    """Data and log together exceed the limit, or even the log alone. The last entry is a no-op."""
+    cluster = VirtualCluster(count, seed=12)
+    writer = Writer(cluster)
+    for key in [b"a", b"b", b"c"] + [b"a"] * overwrite_count:
+        writer.put(key)
+    for node_id in cluster.boards:
+        cluster.crash(node_id)
+    for node_id in cluster.boards:
+        cluster.start(node_id)
+        set_limit(cluster, node_id, 50_000)
+    assert is_written(writer.put(b"d"))
+    assert isinstance(writer.put(b"e"), RequestRejected)
+
+
+def test_refused_commands_do_not_count_as_waiting(monkeypatch):
+    monkeypatch.setattr(client_requests, "WAITING_LIMIT_BYTES", 3 * VALUE_BYTES)
+    writer = Writer(VirtualCluster(3, seed=13))
+    for _ in range(5):
+        assert isinstance(writer.put(b""), RequestRejected)
+    assert is_written(writer.put(b"a"))
+
+
+def test_a_held_command_that_waits_for_a_snapshot_does_not_keep_the_node_busy():
+    cluster, leader = cluster_with(14)
+    node = cluster.node(leader)
+    node._requests.has_accepted_held = True
+    node._requests.propose(node.machine, node.applied_index, cluster.now_us, is_log_full=True)
+    assert not node._requests.has_accepted_held
