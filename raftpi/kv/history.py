@@ -108,15 +108,21 @@ class History:
             return Watched(revision=revision, locks=tuple(found))
         return Watched(revision=revision, keys=tuple(found))
 
-    def take_changed_names(self) -> tuple[list[bytes], list[bytes]]:
-        """Return the keys and the locks that have changed since the last call."""
-        keys: list[bytes] = []
-        locks: list[bytes] = []
-        for changes in self._changes_after(self._taken_revision):
-            keys += [key for _, key, _ in changes.keys]
-            locks += [lock.name for lock in changes.locks]
+    def take_changed_names(self) -> tuple[list[bytes], list[bytes]] | None:
+        """Return the keys and the locks that have changed since the last call.
+
+        Return None if some of these changes are forgotten already.
+        """
+        after = self._taken_revision
         if self._steps:
             self._taken_revision = self._steps[-1][0]
+        if after < self.begin:
+            return None
+        keys: list[bytes] = []
+        locks: list[bytes] = []
+        for changes in self._changes_after(after):
+            keys += [key for _, key, _ in changes.keys]
+            locks += [lock.name for lock in changes.locks]
         return keys, locks
 
     def _forget_oldest(self) -> None:

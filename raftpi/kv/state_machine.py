@@ -360,10 +360,10 @@ class KeyValueMachine:
         """Return the wanted changes, or None if there are none up to the last applied command."""
         return self._history.changes_since(watch, self._applied_index)
 
-    def take_changed_names(self) -> tuple[list[bytes], list[bytes]]:
+    def take_changed_names(self) -> tuple[list[bytes], list[bytes]] | None:
         """Return which keys and which locks have changed since the last call.
 
-        Names whose changes are no longer in the history are missing.
+        Return None if some of these changes are no longer in the history.
         """
         return self._history.take_changed_names()
 

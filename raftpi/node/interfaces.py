@@ -330,11 +330,11 @@ class StateMachine(Protocol):
         The caller makes sure that everything up to `read.revision` is applied.
         """
 
-    def take_changed_names(self) -> tuple[list[bytes], list[bytes]]:
+    def take_changed_names(self) -> tuple[list[bytes], list[bytes]] | None:
         """Return which keys and which locks have changed since the last call.
 
-        Call this after each step in which commands were applied, or ignore the first result: older
-        names are forgotten. A name can be there twice.
+        A name can be there twice. Return None if some of these changes are forgotten already, so
+        that any name may have changed.
         """
 
     def view(self) -> MachineView:

@@ -183,19 +183,17 @@ class Watches:
         if self._reads:
             self._reads_due_us = now_us
         if self._quiet:
-            keys, locks = machine.take_changed_names()
-            for is_lock, names in ((False, keys), (True, locks)):
-                for name in set(names):
-                    self._wake((is_lock, True, name))
-                    for length in self._prefix_lengths:
-                        self._wake((is_lock, False, name[:length]))
+            changed = machine.take_changed_names()
+            if changed is None:
+                self._history_overflowed()
+            else:
+                self._wake_for(*changed)
             self._quiet_index = applied_index
         self._set_due(now_us)
 
     def machine_replaced(self, now_us: int) -> None:
         """Check all watches again, because a snapshot of the leader has replaced the state."""
-        for names in list(self._quiet):
-            self._wake(names)
+        self._wake_all()
         self._set_due(now_us)
 
     def leadership_lost(self) -> None:
@@ -287,6 +285,22 @@ class Watches:
         return watched.revision, pack_watched(watched)
 
     # --- internal ---------------------------------------------------------------------------
+
+    def _history_overflowed(self) -> None:
+        """Reset all waiting watches: nobody knows which names the forgotten changes had."""
+        self._wake_all()
+
+    def _wake_all(self) -> None:
+        for names in list(self._quiet):
+            self._wake(names)
+
+    def _wake_for(self, keys: list[bytes], locks: list[bytes]) -> None:
+        """Check the watches that want one of these keys or locks in the next round."""
+        for is_lock, names in ((False, keys), (True, locks)):
+            for name in set(names):
+                self._wake((is_lock, True, name))
+                for length in self._prefix_lengths:
+                    self._wake((is_lock, False, name[:length]))
 
     def _wake(self, names: Names) -> None:
         """Check the watches for these names in the next round."""

@@ -7,8 +7,10 @@ from raftpi.coordination import (
     FEATURE_LEVEL,
     KeyChange,
     Lock,
+    Transaction,
     Unlock,
     Watch,
+    pack_extended,
     unpack_state_page,
     unpack_watched,
 )
@@ -374,3 +376,41 @@ def test_a_node_without_a_cluster_rejects_watches():
         outcome = call(cluster, 1, ask)
         assert isinstance(outcome, NotLeader)
         assert outcome.reason == "founding"
+
+
+def apply_at_once(cluster, commands):
+    """Let the leader apply these commands in one step."""
+    leader = cluster.leader()
+    node, board = cluster.node(leader), cluster.boards[leader]
+    node.submit([(None, command) for command in commands], board.local_us())
+    cluster.advance(board)
+    last_index = node.raft.state.log.last_index
+    assert cluster.run_until(lambda: node.applied_index == last_index)
+
+
+@pytest.mark.parametrize("wanted", ["key", "prefix", "lock", "lock of a lease"])
+def test_a_waiting_watch_is_reset_if_one_step_applies_more_than_the_history_holds(wanted):
+    cluster = new_cluster(30)
+    session = Session(cluster)
+    holder, waiter = session.grant(60_000_000), session.grant(60_000_000)
+    held = session.run(Lock(name=b"name", lease=holder))
+    session.run(Lock(name=b"name", lease=waiter))
+    puts = tuple(Put(key=b"%d" % number, value=b"") for number in range(1_000))
+    node, board = cluster.node(cluster.leader()), cluster.boards[cluster.leader()]
+    asked = Watch(
+        locks=wanted.startswith("lock"),
+        prefix=b"na" if wanted == "prefix" else b"name",
+        exact=wanted != "prefix",
+        after=node.applied_index,
+        lease=waiter if wanted == "lock of a lease" else 0,
+    )
+    board.watch("watch", asked, WAIT_US)
+    cluster.run_for_us(10_000)
+    commands = [
+        Unlock(name=b"name", lease=holder, request=held.revision),
+        Transaction(operations=(Put(key=b"name", value=b"v"),)),
+        *[Transaction(operations=puts)] * 11,
+    ]
+    apply_at_once(cluster, [pack_extended(session.stamp(), command) for command in commands])
+    assert cluster.run_until(lambda: bool(board.outcomes), WAIT_US // 2)
+    assert unpack_watched(board.outcomes[0].body).is_reset
