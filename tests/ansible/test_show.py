@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.ansible.paths import ROLE, load
-from tests.compatibility.versions import TODAY, Version, release_from_history
+from tests.compatibility.versions import RELEASES, TODAY, Version, release_from_history
 
 cast = load("filter_plugins/raftpi_show.py").cast
 show = load("files/show_watch.py")
@@ -146,10 +146,10 @@ for function in ast.parse(open(sys.argv[1]).read()).body:
 """
 
 
-@pytest.mark.parametrize("is_released", [False, True], ids=["today", "release"])
-def test_the_script_finds_its_modules_in_every_version(is_released: bool, tmp_path: Path) -> None:
+@pytest.mark.parametrize("commit", ["today", *RELEASES])
+def test_the_script_finds_its_modules_in_every_version(commit: str, tmp_path: Path) -> None:
     """The script also runs on boards with an older version of raftpi."""
-    version: Version = release_from_history(tmp_path) if is_released else TODAY
+    version: Version = TODAY if commit == "today" else release_from_history(commit, tmp_path)
     imported = version.run("-c", RUN_IMPORTS, str(ROLE / "files/show_watch.py"))
     assert "from_config" in imported
     assert "describe" in imported

@@ -15,7 +15,7 @@ from tests.boards.playbook import PlaybookRun
 from tests.boards.services import DAEMON, journal
 from tests.boards.status_polls import StatusPoll
 from tests.boards.writer_run import WriterRun
-from tests.compatibility.versions import RELEASE
+from tests.compatibility.versions import FIRST_RELEASE
 from tests.wheel.built import build, changed_wheel
 
 ROOT = Path(__file__).parents[2]
@@ -50,10 +50,13 @@ class Owner:
         self.addresses = {n: layout.board_address(n) for n in cluster.bench.numbers()}
         self.static_addresses: dict[int, str] = {}
         self.write_inventory()
-        self.old_tree = directory / RELEASE
+        self.old_tree = directory / FIRST_RELEASE
         self.old_tree.mkdir()
         archive = subprocess.run(
-            ["git", "archive", "--format=tar", RELEASE], cwd=ROOT, capture_output=True, check=False
+            ["git", "archive", "--format=tar", FIRST_RELEASE],
+            cwd=ROOT,
+            capture_output=True,
+            check=False,
         )
         assert archive.returncode == 0, archive.stderr.decode()
         subprocess.run(["tar", "x"], cwd=self.old_tree, input=archive.stdout, check=True)

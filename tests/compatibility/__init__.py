@@ -1,10 +1,10 @@
-"""Tests that users, programs, other nodes and stored data of the release still work.
+"""Tests that users, programs, other nodes and stored data of every release still work.
 
-`released/` holds the interfaces and bytes of release 4adea4d; write_released.py describes how they
-were written. The tests compare today's code with them. Everything in the release must still be
-there; additions are allowed.
+`released/` has a folder for each release, with its interfaces, bytes, stored data and a program;
+write_released.py describes how they were written. The tests compare today's code with each of them.
+Everything in a release must still be there; additions are allowed.
 
-The tests import only public modules (raftpi.client, .command, .errors, .status) or run the command.
-They reach everything else through internals.py. After a move or a rename in raftpi, change only
-that file. Do not run scripts that rename words on the other files.
+The tests import only public modules (raftpi.client, .command, .coordination, .errors, .status) or
+run the command. They reach everything else through internals.py. After a move or a rename in
+raftpi, change only that file. Do not run scripts that rename words on the other files.
 """

@@ -1,17 +1,18 @@
-"""The code of the release, from the history of this repository."""
-
-from pathlib import Path
+"""The releases, and their code from the history of this repository."""
 
 import pytest
 
-from tests.compatibility.versions import Version, release_from_history
+from tests.compatibility.versions import RELEASES, Version, release_from_history
 
 
-@pytest.fixture(scope="session")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Version:
-    """Return the code of the release. The test is skipped if the history lacks it."""
-    folder = tmp_path_factory.mktemp("release")
-    version = release_from_history(folder)
-    used = version.run("-c", "import raftpi; print(raftpi.__path__[0])").strip()
-    assert Path(used) == folder / "raftpi"
-    return version
+@pytest.fixture(scope="session", params=RELEASES)
+def commit(request: pytest.FixtureRequest) -> str:
+    """Run the test for each release, unless it has parameters of this name."""
+    return str(request.param)
+
+
+@pytest.fixture
+def release(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Version:
+    """Return the code of that release."""
+    folder = tmp_path_factory.getbasetemp() / f"release-{commit}"
+    return Version(folder) if folder.exists() else release_from_history(commit, folder)

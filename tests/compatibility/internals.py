@@ -16,7 +16,9 @@ from raftpi.cli.connection import ClusterEndpoints, NodeEndpoint
 from raftpi.cli.status import StatusView, WearView
 from raftpi.config.file import check_text
 from raftpi.config.schema import KEYS
+from raftpi.coordination import is_extended
 from raftpi.entry_codec import pack_payload, unpack_entry
+from raftpi.fsck.held_state import read_held_state
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import MachineSettings, pack_settings, unpack_settings
 from raftpi.raft.bootstrap import cluster_id_of, settings_digest
@@ -40,6 +42,7 @@ from raftpi.raft.messages import (
     TimeoutNow,
 )
 from raftpi.status import NodeStatus
+from raftpi.storage.real_disk import RealDisk
 from raftpi.transport.client_protocol import (
     CommandRequest,
     CrashRequest,
@@ -192,13 +195,21 @@ def founding(founders: tuple[tuple[int, str], ...], configuration: Any) -> dict[
     return {"settings": digest, "cluster": cluster_id_of(list(configuration.members), digest)}
 
 
-def state_blocks(commands: Iterable[bytes]) -> list[bytes]:
-    """Return the blocks of a state snapshot that is taken after these commands."""
+def applied(commands: Iterable[bytes]) -> tuple[list[bytes], list[bytes]]:
+    """Return the results of these commands, and the blocks of a snapshot after the last one."""
     machine = KeyValueMachine()
-    for index, command in enumerate(commands, start=1):
-        machine.apply(index, command)
+    results = [
+        machine.apply_extended(index, 1, one) if is_extended(one) else machine.apply(index, one)
+        for index, one in enumerate(commands, start=1)
+    ]
     view = machine.view()
-    return list(iter(lambda: view.next_block(1 << 16), b""))
+    return results, list(iter(lambda: view.next_block(1 << 16), b""))
+
+
+def stored_ttls_ms(directory: str) -> dict[int, int]:
+    """Return the time to live of each lease in the data directory of a stopped node."""
+    _, machine = read_held_state(RealDisk(), directory)
+    return {lease: ttl_us // 1000 for lease, ttl_us in machine.lease_ttls().items()}
 
 
 # --- command line, HTTP, configuration ------------------------------------------------------

@@ -1,4 +1,4 @@
-"""Run program.py with a real cluster, and describe the JSON that it received."""
+"""Run the program of a release with a real cluster, and describe the JSON that it received."""
 
 import json
 from pathlib import Path
@@ -7,16 +7,17 @@ from typing import Any
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.compatibility.interfaces import describe_json, describe_metrics, describe_openapi
-from tests.compatibility.versions import TODAY
+from tests.compatibility.versions import RELEASED, TODAY, Version
 
-PROGRAM = Path(__file__).parent / "program.py"
-# The node's own series depend on what has happened; `released/metrics.json` has all of them.
+# What each program needs of `raftpi cluster start`.
+OPTIONS = {"4adea4d": ("--chaos",), "67c7934": ()}
+# The node's own series depend on what has happened; metrics.json has all of them.
 GATEWAY_SERIES = "raftpi_http_"
 
 
-def described(directory: Path) -> dict[str, Any]:
-    """Run the program against the cluster in this directory."""
-    documents = json.loads(TODAY.run(str(PROGRAM), str(directory)))
+def described(commit: str, directory: Path, client: Version = TODAY) -> dict[str, Any]:
+    """Run the program of a release with the library and the command of `client`."""
+    documents = json.loads(client.run(str(RELEASED / commit / "program.py"), str(directory)))
     openapi = describe_openapi(documents.pop("openapi"))
     metrics = describe_metrics(text_string_to_metric_families(documents.pop("metrics")))
     return {

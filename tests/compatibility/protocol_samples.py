@@ -28,7 +28,11 @@ def member(replica_id: int, node_id: int, name: str, **flags: object) -> Any:
 
 
 def configuration(
-    *members: Any, cluster_id: int = 9, lease_reads: bool = False, machine: bytes = b""
+    *members: Any,
+    cluster_id: int = 9,
+    lease_reads: bool = False,
+    machine: bytes = b"",
+    replaced: tuple[int, ...] = (),
 ) -> Any:
     """Return a configuration with these members."""
     return make(
@@ -38,6 +42,7 @@ def configuration(
         timing=TIMING,
         lease_reads=lease_reads,
         machine=machine,
+        replaced=replaced,
     )
 
 
@@ -175,6 +180,7 @@ MESSAGES: dict[str, object] = {
         "request read index response", term=2, request_id=70_000, index=5
     ),
     "member report": _message("member report", limit=64_000_000, level=2),
+    "member report, that asks for one": _message("member report", limit=0, level=2, asks=True),
     "append entries, of level 2": _message(
         "append entries",
         term=2,
@@ -229,6 +235,12 @@ REQUESTS: dict[str, object] = {
     ),
     "watch, one lock": make(
         "watch", request_id=1, kind=1, prefix=b"heater", exact=True, after=0, wait_ms=0
+    ),
+    "watch, the locks of a lease": make(
+        "watch", request_id=1, kind=1, prefix=b"", exact=False, after=5, wait_ms=0, lease=70_000
+    ),
+    "watch, lasting keys": make(
+        "watch", request_id=1, kind=2, prefix=b"", exact=False, after=5, wait_ms=0
     ),
     "ask state": make(
         "ask state",
@@ -288,6 +300,9 @@ LOG_ENTRIES: dict[str, object] = {
     "configuration": entry("configuration", configuration=THREE),
     "configuration, members in every state": entry("configuration", configuration=CHANGING),
     "configuration, no members": entry("configuration", configuration=NOBODY),
+    "configuration, of a cluster that replaces others": entry(
+        "configuration", configuration=configuration(member(11, 1, "pi1"), replaced=(8, LARGE))
+    ),
 }
 
 PARTS_OF_A_LOG: dict[str, object] = {

@@ -146,7 +146,7 @@ STATE_PAGES: dict[str, object] = {
 }
 
 BUCKETS = (0, 7, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1)
-# Every field has another value than the one that it has when nothing is said of it.
+# Every field of the first release has another value than its default.
 FULL_STATUS = NodeStatus(
     id=1,
     name="küche",
@@ -229,6 +229,23 @@ FULL_STATUS = NodeStatus(
     mischief="drops what comes from pi2",
     pre_vote_count=5,
 )
+# The same for the fields that release 67c7934 added.
+LEVEL_2_STATUS = replace(
+    FULL_STATUS,
+    data_bytes=61_000_000,
+    data_limit_bytes=64_000_000,
+    level=2,
+    known_level=3,
+    lease_count=7,
+    lock_count=6,
+    watch_count=8,
+    silent=("pi3",),
+    silent_us=40_000_000,
+    spare_count=1,
+    longest_ttl_ms=70_000,
+    backup_us_ago=3_600_000_000,
+    backup_count=4,
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -266,7 +283,11 @@ SHOWN_STATUSES = [
         )
     ),
 ]
-STATUSES: dict[str, object] = {"every field": FULL_STATUS, "a fresh node": BARE_STATUS}
+STATUSES: dict[str, object] = {
+    "every field": FULL_STATUS,
+    "a fresh node": BARE_STATUS,
+    "every field of level 2": LEVEL_2_STATUS,
+}
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(
         id=1,

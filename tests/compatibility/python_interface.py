@@ -9,7 +9,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 # The methods behind `with`, `==`, `set()` and the like, where a class has its own.
-SPECIAL = ("__enter__", "__exit__", "__eq__", "__hash__", "__iter__", "__len__")
+SPECIAL = (
+    *("__enter__", "__exit__", "__eq__", "__hash__", "__iter__", "__next__", "__len__"),
+    *("__aenter__", "__aexit__", "__aiter__", "__anext__", "__await__"),
+)
 KEYWORDS = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
 POSITIONS = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.POSITIONAL_ONLY)
 
@@ -72,7 +75,7 @@ def _describe_attribute(attribute: Any, classes: Mapping[type, str]) -> dict[str
 def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]:
     """Describe the parameters of a function: all calls that worked before must still work."""
     parameters = inspect.signature(function).parameters.values()
-    described = {
+    described: dict[str, Any] = {
         "positions": {
             str(at): one.name for at, one in enumerate(parameters) if one.kind in POSITIONS
         },
@@ -83,6 +86,8 @@ def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]
         },
         "required": [one.name for one in parameters if one.default is one.empty],
     }
+    if inspect.iscoroutinefunction(function):
+        described["is a coroutine"] = True
     called = function.__init__ if isinstance(function, type) else function
     # Names that a module imports for type checkers only are missing among its own.
     names = {path.rpartition(".")[2]: one for one, path in classes.items()}

@@ -1,4 +1,4 @@
-"""Nodes of the release and of today form one cluster, as during an update."""
+"""Nodes of a release and of today form one cluster, as during an update."""
 
 import json
 import time
@@ -9,9 +9,11 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.errors import NewerVersion, Refused
-from tests.compatibility.versions import LIMIT_S, TODAY, Version
+from tests.compatibility.versions import FIRST_RELEASE, LIMIT_S, TODAY, Version
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
+# For tests of the step from feature level 1 to 2.
+level_1 = pytest.mark.parametrize("commit", [FIRST_RELEASE])
 NODES = ("1", "2", "3")
 
 
@@ -100,6 +102,7 @@ def restart(directory: Path, node: str, version: Version) -> None:
     start(directory, node, version)
 
 
+@level_1
 def test_new_operations_work_after_the_last_upgrade_and_finish(
     release: Version, directory: Path
 ) -> None:
@@ -150,6 +153,7 @@ def progress(directory: Path, node_id: int) -> tuple[int, int]:
     return highest - node["applied_index"], node["counters"].get("garbage from peers", 0)
 
 
+@level_1
 def test_a_node_that_goes_back_too_late_takes_no_new_entry(
     release: Version, directory: Path
 ) -> None:
@@ -179,6 +183,7 @@ def test_a_node_that_goes_back_too_late_takes_no_new_entry(
     assert works(directory, "get", "before") == "1"
 
 
+@level_1
 def test_a_board_without_data_needs_a_release_that_can_read_the_cluster(
     release: Version, directory: Path
 ) -> None:
@@ -195,6 +200,7 @@ def test_a_board_without_data_needs_a_release_that_can_read_the_cluster(
     works(directory, "member", "replace", "3")
 
 
+@level_1
 def test_watches_need_only_one_upgraded_board(release: Version, directory: Path) -> None:
     for node in NODES:
         start(directory, node, release)

@@ -1,4 +1,4 @@
-"""The release refuses data of feature level 2, and neither skips, changes nor deletes it.
+"""The first release refuses data of feature level 2, and neither skips, changes nor deletes it.
 
 Nothing can be done about the release any more, so these tests show what everybody may rely on who
 goes back to it.
@@ -18,7 +18,7 @@ from raftpi.raft.messages import AppendEntries, InstallSnapshot
 from raftpi.storage.disk import SECTOR_BYTES
 from raftpi.storage.real_disk import RealDisk
 from raftpi.transport.peer_protocol import pack_frame
-from tests.compatibility.versions import Version, free_ports
+from tests.compatibility.versions import FIRST_RELEASE, Version, free_ports
 from tests.storage.format_1 import put
 from tests.storage.script import (
     CLUSTER_ID,
@@ -35,6 +35,8 @@ from tests.storage.script import (
     state_of,
 )
 from tests.storage.snapshot_script import meta, noting
+
+pytestmark = pytest.mark.parametrize("commit", [FIRST_RELEASE])
 
 CONFIG = f"""\
 [node]

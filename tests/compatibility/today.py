@@ -1,4 +1,4 @@
-"""What is compared with the release, except bytes and Python, as today's raftpi has it.
+"""What is compared with the releases, except bytes and Python, as today's raftpi has it.
 
 The names in `DOCUMENTS` are those of the files in released/.
 """
@@ -9,10 +9,23 @@ from pathlib import Path
 from typing import Any
 
 from raftpi.command import Delete, Put, Stamp, pack_command
+from raftpi.coordination import (
+    DeletePrefix,
+    EndLease,
+    ExpireLeases,
+    Lock,
+    LockIsHeld,
+    RaiseLevel,
+    RevisionIs,
+    Transaction,
+    Unlock,
+    ValueIs,
+    pack_extended,
+)
 from tests.compatibility import internals
 from tests.compatibility.interfaces import describe_metrics, describe_openapi, describe_parser
 from tests.compatibility.protocol_samples import CHANGING, THREE
-from tests.compatibility.public_samples import FULL_STATUS, SHOWN_STATUSES
+from tests.compatibility.public_samples import LEVEL_2_STATUS, SHOWN_STATUSES
 
 ROOT = Path(__file__).parents[2]
 # What an inventory may set for each host; the role has no defaults for them.
@@ -62,12 +75,44 @@ def agreement() -> Any:
         pack_command(Stamp(1 + number % 2, 1 + number // 2, 1, 0), operation)
         for number, operation in enumerate(operations)
     ]
+    results, blocks = internals.applied(_commands_of_level_2())
     return {
         "new cluster": internals.founding(founders, THREE),
         "new cluster, other settings": internals.founding(founders, CHANGING),
-        "snapshot": [block.hex() for block in internals.state_blocks(commands)],
-        "snapshot, empty": [block.hex() for block in internals.state_blocks([])],
+        "snapshot": [block.hex() for block in internals.applied(commands)[1]],
+        "snapshot, empty": [block.hex() for block in internals.applied([])[1]],
+        "results of level 2": [result.hex() for result in results],
+        "snapshot of level 2": [block.hex() for block in blocks],
     }
+
+
+def _commands_of_level_2() -> list[bytes]:
+    """Return a log, from index 1, with every kind of command and of result."""
+    put = Put(key=b"room/a", value=b"1")
+    commands = [
+        RaiseLevel(level=2),
+        # The leases 2 to 6.
+        *(Transaction(ttl_ms=ttl_ms) for ttl_ms in (1, 10_000, 20_000, 30_000)),
+        Transaction(operations=(Put(key=b"sensor", value=b"21.5"),), ttl_ms=70_000),
+        *(Lock(name=b"heater", lease=lease, value=b"%d" % lease) for lease in (2, 3, 4, 5, 99)),
+        Transaction(conditions=(LockIsHeld(name=b"heater", token=7),), operations=(put,), lease=2),
+        Transaction(
+            conditions=(ValueIs(key=b"room/a", value=b"1"), RevisionIs(key=b"a", revision=1))
+        ),
+        ExpireLeases(term=2, leases=(3,)),
+        ExpireLeases(term=1, leases=(2,)),
+        Unlock(name=b"heater", lease=3, request=8),
+        EndLease(lease=3),
+        EndLease(lease=4, by_owner=False),
+        Transaction(operations=(put, Put(key=b"room/b", value=b""), Put(key=b"mode", value=b"on"))),
+        Transaction(operations=(DeletePrefix(prefix=b"room/"), Delete(key=b"none"), put), lease=5),
+    ]
+    return [
+        pack_extended(
+            None if isinstance(one, RaiseLevel | ExpireLeases) else Stamp(1, at, at, 0), one
+        )
+        for at, one in enumerate(commands, start=1)
+    ]
 
 
 DOCUMENTS: dict[str, Callable[[], Any]] = {
@@ -76,6 +121,9 @@ DOCUMENTS: dict[str, Callable[[], Any]] = {
     "configuration": configuration,
     "deployment": deployment,
     "http": lambda: describe_openapi(internals.openapi()),
-    "metrics": lambda: describe_metrics(internals.metrics(FULL_STATUS)),
-    "status": lambda: internals.status_json(SHOWN_STATUSES),
+    "metrics": lambda: describe_metrics(internals.metrics(LEVEL_2_STATUS)),
+    "status": lambda: {
+        **internals.status_json(SHOWN_STATUSES),
+        "level 2": internals.status_json([LEVEL_2_STATUS]),
+    },
 }

@@ -1,17 +1,23 @@
-"""Run the `raftpi` command of today's code or of the release, as users do."""
+"""Run the `raftpi` command of today's code or of a release, as users do."""
 
 import io
+import json
 import os
 import socket
 import subprocess
 import sys
 import zipfile
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 ROOT = Path(__file__).parents[2]
-RELEASE = "4adea4d"
+RELEASED = Path(__file__).parent / "released"
+# Their commits, the oldest first.
+RELEASES = ("4adea4d", "67c7934")
+# The only one that does not know feature level 2.
+FIRST_RELEASE = RELEASES[0]
 LIMIT_S = 60
 
 
@@ -57,10 +63,15 @@ def free_ports(wanted: set[str]) -> dict[str, int]:
     return ports
 
 
-def release_from_history(folder: Path) -> Version:
-    """Extract the code of the release. Skip the test if the history lacks it."""
+def recorded(commit: str, name: str) -> Any:
+    """Return a document that write_released.py wrote with this release."""
+    return json.loads((RELEASED / commit / f"{name}.json").read_text(encoding="utf-8"))
+
+
+def release_from_history(commit: str, folder: Path) -> Version:
+    """Extract the code of a release. If the history lacks it, skip the test; in CI, fail."""
     archive = subprocess.run(
-        ["git", "archive", "--format=zip", RELEASE, "raftpi"],
+        ["git", "archive", "--format=zip", commit, "raftpi"],
         cwd=ROOT,
         capture_output=True,
         timeout=LIMIT_S,
@@ -68,7 +79,11 @@ def release_from_history(folder: Path) -> Version:
     )
     if archive.returncode:
         reason = archive.stderr.decode(errors="replace").strip()
-        pytest.skip(f"the release {RELEASE} is not in this clone's history: {reason}")
+        end = pytest.fail if os.environ.get("CI") else pytest.skip
+        end(f"the release {commit} is not in this clone's history: {reason}")
     with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
         files.extractall(folder)
-    return Version(folder)
+    version = Version(folder)
+    used = version.run("-c", "import raftpi; print(raftpi.__path__[0])").strip()
+    assert Path(used) == folder / "raftpi"
+    return version

@@ -1,14 +1,13 @@
-"""Write `released/`: what the release does, so that the tests can compare today's code with it.
+"""Write the folder of the newest release in `released/`: what that release does.
 
-The files were written with the release 4adea4d and these tests as they were at that time:
+Add its commit to `RELEASES` and `OPTIONS`, write its `raftpi.toml` and `program.py`, and add
+samples for what is new. Then run this with the code of the release, and copy the folder back:
 
-    mkdir /tmp/release && git archive 4adea4d | tar -x -C /tmp/release
-    git archive $(git log -1 --format=%h -- tests/compatibility/released) tests/compatibility |
-        tar -x -C /tmp/release
+    mkdir /tmp/release && git archive COMMIT | tar -x -C /tmp/release --exclude=tests/compatibility
+    cp -r tests/compatibility /tmp/release/tests
     cd /tmp/release && PYTHONPATH=. python -m tests.compatibility.write_released
 
-`released/raftpi.toml` was written by hand. After the next release, run this in that release's
-checkout; `git diff` must then show additions only.
+The folders of older releases never change.
 """
 
 import json
@@ -23,14 +22,15 @@ from typing import Any
 
 from raftpi.client import Client
 from raftpi.command import Delete, Put
-from tests.compatibility.live import described
-from tests.compatibility.public_types import public_paths
-from tests.compatibility.python_interface import describe_python
+from raftpi.coordination import Lock, Transaction
+from tests.compatibility.live import OPTIONS, described
+from tests.compatibility.public_types import public_python
 from tests.compatibility.samples import CODECS, SAMPLES
 from tests.compatibility.today import DOCUMENTS
-from tests.compatibility.versions import TODAY
+from tests.compatibility.versions import RELEASED, RELEASES, TODAY
 
-RELEASED = Path(__file__).parent / "released"
+FOLDER = RELEASED / RELEASES[-1]
+DAY_MS = 86_400_000
 # So small that a few hundred keys fill several segments and make two snapshots.
 SMALL_VALUES = """\
 [cluster]
@@ -59,7 +59,7 @@ def packed() -> Any:
 def write(name: str, document: Any) -> None:
     """Write a file with one value on each line, so that `git diff` shows what has changed."""
     text = json.dumps(document, indent=1, ensure_ascii=False)
-    (RELEASED / f"{name}.json").write_text(text + "\n", encoding="utf-8")
+    (FOLDER / f"{name}.json").write_text(text + "\n", encoding="utf-8")
 
 
 @contextmanager
@@ -72,6 +72,24 @@ def cluster(*options: str) -> Iterator[Path]:
             yield directory
         finally:
             TODAY.raftpi("cluster", "stop", "--dir", str(directory))
+
+
+def grant_leases(client: Client, prefix: str) -> list[dict[str, Any]]:
+    """Write a key with a time to live, and grant two leases that ask for one lock.
+
+    Return these three leases. Each has one key, and `request` is 0 for the one without a lock.
+    """
+    key, name = f"{prefix}sensor", f"{prefix}heater"
+    lease = client.put(key, "21.5", ttl_s=3 * DAY_MS / 1000)
+    leases = [{"id": lease, "ttl_ms": 3 * DAY_MS, "key": key, "lock": name, "request": 0}]
+    for board, ttl_ms in (("pi1", 2 * DAY_MS), ("pi2", DAY_MS)):
+        key = prefix + board
+        lease = client.submit_command(Transaction(ttl_ms=ttl_ms)).revision
+        client.put(key, "on", lease=lease)
+        lock = Lock(name=name.encode(), lease=lease, value=key.encode())
+        request = client.submit_command(lock).revision
+        leases.append({"id": lease, "ttl_ms": ttl_ms, "key": key, "lock": name, "request": request})
+    return leases
 
 
 def write_stored_cluster() -> None:
@@ -87,22 +105,29 @@ def write_stored_cluster() -> None:
         TODAY.raftpi("cluster", "start", *where)
         record = json.loads((directory / "cluster.json").read_text(encoding="utf-8"))
         with Client([node["client"] for node in record["nodes"]], 30) as client:
+            client.put("room/küche", "21.5")
+            client.put(b"room/\xff", b"\x00\xfe")
+            client.put("empty", "")
+            leases = grant_leases(client, "snapshot/")
+            TODAY.raftpi("backup", str(FOLDER / "backup.jsonl.gz"), *where)
+            (FOLDER / "export.jsonl").write_text(TODAY.raftpi("export", *where), encoding="utf-8")
             for number in range(250):
                 client.put(f"room/{number % 70}", f"{number} " * (1 + number % 5 * 200))
             client.delete("room/7")
             client.delete_prefix("room/1")
-            client.put("sensor", "21.5", ttl_s=3600)
         TODAY.raftpi("member", "remove", "pi2", *where)
         with Client([node["client"] for node in record["nodes"]], 30) as client:
             client.cas("after the change", None, "küche")
             client.put(bytes(range(256)), b"")
             client.transaction([Put(key=b"mode", value=b"auto"), Delete(key=b"room/2")])
+            leases += grant_leases(client, "log/")
             expected = {
                 entry.key.hex(): [entry.value.hex(), entry.revision] for entry in client.list()
             }
         TODAY.raftpi("cluster", "stop", *where)
-        with zipfile.ZipFile(RELEASED / "cluster.zip", "w", zipfile.ZIP_LZMA) as archive:
+        with zipfile.ZipFile(FOLDER / "cluster.zip", "w", zipfile.ZIP_LZMA) as archive:
             archive.writestr("expected.json", json.dumps(expected))
+            archive.writestr("leases.json", json.dumps(leases))
             for path in sorted(directory.rglob("*")):
                 name = path.relative_to(directory).as_posix()
                 if path.is_file() and re.match(r"cluster.json|pi1/(raftpi.toml|data/)", name):
@@ -114,27 +139,27 @@ def write_keys() -> None:
     """Store the key of a client, its trusted.toml, and the file with a token of the gateway."""
     with tempfile.TemporaryDirectory() as folder:
         made, tokens = Path(folder, "keys"), Path(folder, "web-tokens.toml")
-        config = str(RELEASED / "raftpi.toml")
+        config = str(FOLDER / "raftpi.toml")
         TODAY.raftpi("keys", "make", str(made), "--config", config, "--admin", "anna")
         TODAY.raftpi("web-token", "anna", "--admin", "--file", str(tokens))
-        with zipfile.ZipFile(RELEASED / "keys.zip", "w", zipfile.ZIP_LZMA) as archive:
+        with zipfile.ZipFile(FOLDER / "keys.zip", "w", zipfile.ZIP_LZMA) as archive:
             for path in (*sorted((made / "clients").iterdir()), tokens):
                 archive.write(path, path.name)
 
 
 def main() -> None:
     """Write all files."""
-    RELEASED.mkdir(exist_ok=True)
     write("bytes", packed())
-    write("python", describe_python(public_paths()))
+    write("python", public_python())
     for name, describe in DOCUMENTS.items():
         write(name, describe())
     write_keys()
     write_stored_cluster()
-    with cluster("--chaos") as directory:
-        live = described(directory)
-        assert live.pop("http") == DOCUMENTS["http"]()
-        write("live", live)
+    for commit in RELEASES:
+        with cluster(*OPTIONS[commit]) as directory:
+            live = described(commit, directory)
+            assert live.pop("http") == DOCUMENTS["http"]()
+            write(f"live-{commit}", live)
 
 
 if __name__ == "__main__":
