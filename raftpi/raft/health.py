@@ -40,7 +40,7 @@ docs/RAFT.md says when that is safe.
 
 from dataclasses import replace
 
-from raftpi.raft.configuration import Member
+from raftpi.raft.configuration import Configuration, Member
 from raftpi.raft.events import DiskCapacity
 from raftpi.raft.ready import Role
 from raftpi.raft.roles import become_follower
@@ -148,16 +148,21 @@ def accept_answer(state: ReplicaState, peer: int, doubt_id: int) -> bool:
 
 
 def counts(state: ReplicaState, peer: int) -> bool:
-    """Return whether the leader may count this follower's answers towards a quorum."""
+    """Return whether the leader may count this follower's answers towards a quorum.
+
+    After a doubt, a committed configuration must have cleared it, and the latest one must not name
+    another doubt. That one need not be committed: the follower may be needed to commit it.
+    """
     doubt_id = state.leadership.progress[peer].doubt_id
     if doubt_id == 0:
         return True
-    member = state.cluster.member(peer)
-    return (
-        member is not None
-        and member.cleared_doubt_id == doubt_id
-        and state.log.configuration_index <= state.commit_index
-    )
+    _, committed = state.log.configuration_at(state.commit_index)
+    return _clears(committed, peer, doubt_id) and _clears(state.cluster, peer, doubt_id)
+
+
+def _clears(configuration: Configuration, peer: int, doubt_id: int) -> bool:
+    member = configuration.member(peer)
+    return member is not None and member.cleared_doubt_id == doubt_id
 
 
 def clear_doubts(state: ReplicaState) -> tuple[Member, ...] | None:

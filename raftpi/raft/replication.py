@@ -370,7 +370,7 @@ def _decrement_next_index(
     """
     if progress.state is ProgressState.SNAPSHOT:
         return
-    if progress.doubt_id != 0 and message.rejected_index == progress.match_index:
+    if message.doubt_id != 0 and message.rejected_index == progress.match_index:
         # `match_index` came from an acknowledgement that the follower sent before it lost entries.
         progress.reset(message.rejected_index)
         return

@@ -46,7 +46,8 @@ class Progress:
       round that the follower answered. `delay_us`: how long that answer took, or -1.
     - `appended_since_heartbeat`: whether replication has made progress since the last heartbeat
       response.
-    - `disk_healthy` and `doubt_id`: as in the follower's last answer, see `health.py`.
+    - `disk_healthy`: as in the follower's last answer. `doubt_id`: the last doubt that it has
+      named, also after that was cleared. See `health.py`.
     - `snapshot_index` and `snapshot_offset`: the next chunk to send in state SNAPSHOT.
       `chunk_sent`: whether the leader waits for the answer to it.
 

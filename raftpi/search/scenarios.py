@@ -131,6 +131,13 @@ def copied_before_takeover(space: StateSpace) -> ClusterState:
     return _step_and_deliver(space, cluster, 1, ("election timeout",))
 
 
+def doubt_cleared(space: StateSpace) -> ClusterState:
+    """Return `elected` after a doubt of pi2 was cleared, and pi2 has learnt that."""
+    cluster = _apply(space, space.unlimited(elected(space)), 1, ("lose last write",))
+    cluster = _step_and_deliver(space, cluster, 0, ("propose",))
+    return _step_and_deliver(space, space.unlimited(cluster), 0, ("propose",))
+
+
 def snapshot_sent(space: StateSpace) -> ClusterState:
     """Return `elected` after pi1 has sent a snapshot to pi3, which lacks the last entry in it."""
     cluster = _apply(space, space.unlimited(elected(space)), 0, ("propose",))
@@ -226,6 +233,15 @@ SCENARIOS: dict[str, Scenario] = {
             interventions={"lose last write": 1, "heartbeat": 1},
             # Otherwise pi5 would learn the new term before the entry of its leader arrives.
             lost=(HeartbeatResponse,),
+            rules=DOUBTS,
+        ),
+    ),
+    "doubt-cleared": Scenario(
+        description="a member is removed after a doubt, and the end of a log is damaged again",
+        start=doubt_cleared,
+        setting=Setting(
+            interventions=ELECTION | {"lose last write": 1, "remove": 1},
+            lost=HEARTBEATS,
             rules=DOUBTS,
         ),
     ),

@@ -2,8 +2,18 @@
 
 from dataclasses import replace
 
+import pytest
+
+from raftpi.raft import membership
 from raftpi.raft.configuration import Configuration
-from raftpi.raft.events import ConnectionLost, Propose, Read, SnapshotReceived, TransferLeadership
+from raftpi.raft.events import (
+    ChangeMembership,
+    ConnectionLost,
+    Propose,
+    Read,
+    SnapshotReceived,
+    TransferLeadership,
+)
 from raftpi.raft.log import EntryKind, LogEntry, SnapshotMeta
 from raftpi.raft.messages import (
     AppendEntries,
@@ -368,6 +378,54 @@ def test_the_leader_clears_the_doubt_with_an_entry_and_then_counts_the_replica_a
     assert replica.state.commit_index == entry.index + 1
 
 
+def after_a_cleared_doubt() -> Replica:
+    """Return a leader that has committed entry 3, which clears the doubt 5 of replica 2."""
+    replica = leading()
+    replica.acknowledge(3, 2)
+    replica.answer_heartbeat(2, doubt_id=5)
+    replica.sync()
+    replica.acknowledge(3, 3)
+    replica.acknowledge(2, 3, doubt_id=5)
+    assert replica.state.commit_index == 3
+    return replica
+
+
+@pytest.mark.parametrize("doubt_id", [0, 5], ids=["it knows that", "it does not know that yet"])
+def test_a_replica_whose_doubt_was_cleared_commits_the_next_change(doubt_id: int) -> None:
+    replica = after_a_cleared_doubt()
+    replica.do(ChangeMembership(membership.without(replica.state.cluster, 3)))
+    for index in (4, 5):
+        replica.sync()
+        replica.acknowledge(2, index, doubt_id=doubt_id)
+        assert replica.state.commit_index == index
+    assert replica.state.cluster.voters() == (1, 2)
+
+
+def test_a_new_doubt_during_a_change_is_not_covered_by_the_cleared_one() -> None:
+    replica = after_a_cleared_doubt()
+    replica.do(ChangeMembership(membership.without(replica.state.cluster, 3)))
+    replica.sync()
+    replica.acknowledge(2, 4, doubt_id=6)
+    assert replica.state.commit_index == 3
+
+
+def test_a_late_answer_with_the_cleared_doubt_does_not_end_a_new_one() -> None:
+    replica = after_a_cleared_doubt()
+    replica.answer_heartbeat(2, doubt_id=6)
+    replica.sync()
+    replica.answer_heartbeat(2, doubt_id=5)
+    replica.acknowledge(2, 4, doubt_id=5)
+    assert replica.state.commit_index == 3
+
+
+def test_after_a_cleared_doubt_the_leader_still_names_what_was_acknowledged() -> None:
+    # Otherwise a second old copy of the disk would not be noticed.
+    replica = after_a_cleared_doubt()
+    replica.do(Propose((b"next",)))
+    replica.reject(2, 3, (2, 0))
+    assert replica.state.leadership.progress[2].match_index == 3
+
+
 def test_a_second_doubt_is_cleared_by_another_entry() -> None:
     replica = leading()
     replica.acknowledge(3, 2)
@@ -442,7 +500,7 @@ def test_a_late_acknowledgement_from_before_the_doubt_does_not_stop_replication(
     replica.acknowledge(3, 4)
     progress = replica.state.leadership.progress[3]
     assert progress.match_index == 4
-    replica.reject(3, 4, (3, 0))
+    replica.reject(3, 4, (3, 0), doubt_id=77)
     assert (progress.match_index, progress.next_index) == (0, 4)
 
 

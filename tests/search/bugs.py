@@ -81,6 +81,29 @@ def acknowledgement_in_doubt(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(health, "counts", counts)
 
 
+def doubt_cleared_for_ever(patch: pytest.MonkeyPatch) -> None:
+    """During a change of the members, a doubt that was cleared stands for all later ones."""
+    original = health.counts
+
+    def counts(state: ReplicaState, peer: int) -> bool:
+        member = state.log.configuration_at(state.commit_index)[1].member(peer)
+        was_cleared = member is not None and member.cleared_doubt_id != 0
+        return original(state, peer) or (was_cleared and state.cluster.is_joint)
+
+    patch.setattr(health, "counts", counts)
+
+
+def clearing_not_committed(patch: pytest.MonkeyPatch) -> None:
+    """A follower in doubt counts as soon as the entry that clears its doubt is appended."""
+
+    def counts(state: ReplicaState, peer: int) -> bool:
+        member = state.cluster.member(peer)
+        cleared_id = member.cleared_doubt_id if member is not None else 0
+        return state.leadership.progress[peer].doubt_id in (0, cleared_id)
+
+    patch.setattr(health, "counts", counts)
+
+
 def acknowledgements_forgotten(patch: pytest.MonkeyPatch) -> None:
     """A follower that rejects what it has acknowledged gets it again, and votes meanwhile."""
     on_response = replication.on_append_entries_response

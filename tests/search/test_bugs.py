@@ -35,6 +35,8 @@ def fault_in(scenario: Scenario) -> str:
         (bugs.vote_before_the_disk, "restarts", "RequestVoteResponse names term"),
         (bugs.vote_in_doubt, "doubt", "votes although it is in doubt"),
         (bugs.acknowledgement_in_doubt, "doubt", "without entry"),
+        (bugs.doubt_cleared_for_ever, "doubt-cleared", "without entry"),
+        (bugs.clearing_not_committed, "doubt", "without entry"),
         (bugs.snapshot_drops_suffix, "snapshot-late", "impossible progress"),
         (bugs.acknowledgements_forgotten, "old-copy", "without entry"),
     ],
