@@ -16,8 +16,11 @@ import msgpack
 from raftpi.command import Delete, Put, Stamp
 from raftpi.errors import ProtocolError
 
-# The level of a cluster without these commands, and the highest one that this version knows.
+# The level of a cluster without these commands, and the one that they need.
 FIRST_LEVEL = 1
+COORDINATION_LEVEL = 2
+# The highest level that this version knows. The playbook finds this line with a regular expression,
+# also in the wheels of other releases: keep it a plain number.
 FEATURE_LEVEL = 2
 
 # How many conditions and operations a transaction may have together, how many keys it may change,
@@ -310,6 +313,7 @@ _PARTS: dict[type, int] = {
 }
 _RESULTS: dict[type, int] = {Changed: 5, ConditionFailed: 6, LockRequested: 7, NoLease: 8}
 _LEADER_COMMANDS = (ExpireLeases, RaiseLevel)
+_COMMAND_CODES = frozenset(_COMMANDS.values())
 
 
 def _types(annotation: Any) -> tuple[type, ...]:
@@ -324,7 +328,18 @@ _TYPES = {kind: tuple([_types(field.type) for field in fields(kind)]) for kind i
 
 def is_extended(command: bytes) -> bool:
     """Return whether these bytes begin like a command of this module, in its usual encoding."""
-    return len(command) > 1 and 0x90 < command[0] < 0xA0 and 6 <= command[1] <= 11
+    return len(command) > 1 and 0x90 < command[0] < 0xA0 and command[1] in _COMMAND_CODES
+
+
+def raised_level(command: bytes) -> int:
+    """Return the level that a `RaiseLevel` in its usual encoding puts in force, otherwise 0."""
+    if not is_extended(command) or command[1] != _COMMANDS[RaiseLevel]:
+        return 0
+    try:
+        _, parsed = unpack_extended(command)
+    except ProtocolError:
+        return 0
+    return parsed.level if isinstance(parsed, RaiseLevel) else 0
 
 
 def pack_extended(stamp: Stamp | None, command: ExtendedCommand) -> bytes:

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import ask_all, connect, find
 from raftpi.cli.output import columns, print_json, print_line, print_note
+from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import Unavailable
 
 if TYPE_CHECKING:
@@ -48,14 +49,18 @@ def advice(statuses: "Collection[NodeStatus]") -> str:
     """Return what to do before the cluster can use all features that a node knows, or ""."""
     known = {one.name: one.known_level for one in statuses}
     highest = max(known.values(), default=0)
-    if highest <= max((one.level for one in statuses), default=0):
+    level = max((one.level for one in statuses), default=0)
+    if highest <= level:
         return ""
     old = [name for name, level in known.items() if level < highest]
     finish = "run `raftpi upgrade finish`"
     if old:
         runs, them = ("runs", "it") if len(old) == 1 else ("run", "them")
         finish = f"{' and '.join(old)} {runs} an older release. Upgrade {them}, then {finish}"
-    return f"locks, leases and transactions cannot be used yet: {finish}"
+    what = f"what is new in feature level {highest}"
+    if level < COORDINATION_LEVEL:
+        what = "locks, leases and transactions"
+    return f"{what} cannot be used yet: {finish}"
 
 
 def finish(arguments: "Namespace") -> int:

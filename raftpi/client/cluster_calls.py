@@ -12,7 +12,7 @@ from raftpi.client.caller import Caller, Steps
 from raftpi.client.known_nodes import Address, KnownNodes, no_reply_problem, parse_endpoints
 from raftpi.client.retries import MembershipCall, PlainCall, ReadCall, TransferCall
 from raftpi.command import Delete, Get, Stamp, pack_command
-from raftpi.coordination import FEATURE_LEVEL
+from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
 from raftpi.status import EntryTimes, NodeStatus, Offline, unpack_status, unpack_times
 from raftpi.transport import client_protocol
@@ -188,7 +188,7 @@ def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
     # This finds the leader. One of the first release would not answer the request below.
     yield from caller.ask_leader(ReadCall(Get(key=b"?")), timeout_us)
     leader = yield from _leader_status(caller, until_us)
-    if leader.known_level < FEATURE_LEVEL:
+    if leader.known_level < COORDINATION_LEVEL:
         raise Refused(
             f"{leader.name} runs an older release: upgrade it, then run `raftpi upgrade finish`"
         )

@@ -31,6 +31,7 @@ from raftpi.command import (
     unpack_query,
 )
 from raftpi.coordination import (
+    COORDINATION_LEVEL,
     FEATURE_LEVEL,
     FIRST_LEVEL,
     TRANSACTION_COUNT,
@@ -236,7 +237,7 @@ class KeyValueMachine:
             if parsed.term == term:
                 self._end_leases(index, parsed.leases)
             return b""
-        if stamp is None or self.level == FIRST_LEVEL:
+        if stamp is None or self.level < COORDINATION_LEVEL:
             return WRONG_LEVEL
         fault = extended_fault(stamp, parsed)
         if fault:

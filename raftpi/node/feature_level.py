@@ -11,7 +11,13 @@ does so by itself, because it has no older state that somebody may want to retur
 
 from collections.abc import Callable
 
-from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL, RaiseLevel, pack_extended
+from raftpi.coordination import (
+    COORDINATION_LEVEL,
+    FIRST_LEVEL,
+    RaiseLevel,
+    pack_extended,
+    raised_level,
+)
 from raftpi.node import events
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.node.events import NodeEvent
@@ -121,6 +127,13 @@ class FeatureLevels:
             else:  # the leadership is being transferred, or the disk is full
                 self.due_us = now_us + raft.state.timing.heartbeat_us
 
+    def level_at_log_end(self, machine: StateMachine, applied_index: int) -> int:
+        """Return the level that is in force once the whole log is applied."""
+        log = self._driver.raft.state.log
+        entries = log.between(applied_index + 1, log.last_index)
+        raised = [raised_level(one.command) for one in entries if one.kind is EntryKind.EXTENDED]
+        return max([machine.level, *raised])
+
     def _answer(self, applied_index: int) -> None:
         requests, self._requests = self._requests, []
         for request, _ in requests:
@@ -161,10 +174,11 @@ class FeatureLevels:
         return now_us < self._founded_until_us
 
     def refusal(self, now_us: int) -> str:
-        """Return why a command of FEATURE_LEVEL is rejected, and what an administrator must do."""
-        obstacle = self.obstacle(FEATURE_LEVEL, now_us)
+        """Return why locks, leases and transactions are rejected, and what to do."""
+        obstacle = self.obstacle(COORDINATION_LEVEL, now_us)
         mark = ":" if obstacle.startswith("run ") else "."
-        return f"locks, leases and transactions need feature level {FEATURE_LEVEL}{mark} {obstacle}"
+        need = f"locks, leases and transactions need feature level {COORDINATION_LEVEL}"
+        return f"{need}{mark} {obstacle}"
 
     def obstacle(self, level: int, now_us: int) -> str:
         """Return what an administrator must do before this level is in force."""

@@ -225,7 +225,7 @@ class JoiningNodes:
 
     They introduce themselves with a `Hello`. Members answer it, report the node in the journal, and
     add it when an administrator requests that. A node whose release does not know `level`, the
-    feature level in force, cannot be added, because it could not read the log.
+    feature level at the end of the log, cannot be added, because it could not read the log.
     """
 
     def __init__(self, replica_id: int, node_id: int, level: int = FIRST_LEVEL) -> None:
@@ -234,6 +234,8 @@ class JoiningNodes:
         self._replica_id = replica_id
         self._node_id = node_id
         self._fresh: dict[int, Hello] = {}
+        # What was last reported of each node: its replica, its level, and whether it is too old.
+        self._reported: dict[int, tuple[int, int, bool]] = {}
 
     def answer(self, hello: Hello, configuration: Configuration, log: RaftLog) -> Hello:
         """Return the answer that tells a joining node which cluster exists."""
@@ -254,11 +256,13 @@ class JoiningNodes:
         """Record the Hello of a node with an empty data directory. Return an event if it is new."""
         if configuration.member(hello.sender) is not None:
             self._fresh.pop(hello.node_id, None)
+            self._reported.pop(hello.node_id, None)
             return None
-        before = self._fresh.get(hello.node_id)
         self._fresh[hello.node_id] = hello
-        if before is not None and self._is_same(before, hello):
+        news = (hello.sender, hello.receiver, self._is_too_old(hello))
+        if self._reported.get(hello.node_id) == news:
             return None
+        self._reported[hello.node_id] = news
         if self._is_too_old(hello):
             return events.joining_node_too_old(hello)
         if configuration.member_by_node_id(hello.node_id) is not None:
@@ -267,9 +271,6 @@ class JoiningNodes:
 
     def _is_too_old(self, hello: Hello) -> bool:
         return max(hello.receiver, FIRST_LEVEL) < self.level
-
-    def _is_same(self, before: Hello, hello: Hello) -> bool:
-        return before.sender == hello.sender and before.receiver == hello.receiver
 
     def members_after(
         self, change: MemberChange, configuration: Configuration

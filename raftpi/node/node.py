@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
 
-from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL, StateRead, Watch
+from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
 from raftpi.node import events
 from raftpi.node.client_requests import ClientRequests, ReplicationLag, extended_commands
 from raftpi.node.data_limit import MemberLimits
@@ -164,7 +164,7 @@ class Node:
         # sends and confirms nothing any more, and its driver must end the process.
         self.replaced_by = 0
         self._replaced_clusters = ReplacedClusters(replica_id, node_id, priorities or ())
-        self._joining_nodes = JoiningNodes(replica_id, node_id, machine.level)
+        self._joining_nodes = JoiningNodes(replica_id, node_id)
         self._leader_priority = leader_priority(priorities or {})
         # The state that a leader's snapshot has replaced, until it is freed.
         self._replaced_machine: StateMachine | None = None
@@ -278,7 +278,7 @@ class Node:
 
     def submit(self, asked: Sequence[tuple[object, bytes]], now_us: int) -> None:
         """Queue commands, or reject them. `answer` returns the outcomes."""
-        if self.machine.level < FEATURE_LEVEL:
+        if self.machine.level < COORDINATION_LEVEL:
             asked = self._reject_extended(asked, now_us)
             if not asked:
                 return
@@ -294,6 +294,7 @@ class Node:
 
     def change_members(self, request: object, change: MemberChange, now_us: int) -> None:
         """Start to add, remove, promote or replace a member, or reject the request."""
+        self._set_level_for_joining()
         self._requests.change_members(
             request, change, self._joining_nodes, self.applied_index, now_us
         )
@@ -501,6 +502,7 @@ class Node:
                 self.bootstrap.on_hello(hello, now_us)
                 self._addresses.follow_bootstrap(self.bootstrap)
         elif hello.fresh:
+            self._set_level_for_joining()
             event = self._joining_nodes.note(hello, configuration)
             if event is not None:
                 self._events.append(event)
@@ -512,6 +514,10 @@ class Node:
             self.replaced_by = hello.view
         else:
             self.refuse_replaced(hello.view, hello.node_id, now_us)
+
+    def _set_level_for_joining(self) -> None:
+        """Require also a level that is not applied yet, for a new member gets the whole log."""
+        self._joining_nodes.level = self.levels.level_at_log_end(self.machine, self.applied_index)
 
     def _advance_bootstrap(self, now_us: int) -> None:
         bootstrap = self.bootstrap
@@ -602,7 +608,7 @@ class Node:
             self.applied_index = entries[-1].index
         self._requests.release_growth(self.applied_index)
         self._snapshots.applied(committed)
-        if self.machine.level > FIRST_LEVEL:
+        if self.machine.level >= COORDINATION_LEVEL:
             self._leases.commands_applied(self.machine, now_us)
         if self.machine.level != self._reported_level:
             self._level_changed()
@@ -610,7 +616,6 @@ class Node:
 
     def _level_changed(self) -> None:
         self._reported_level = self.machine.level
-        self._joining_nodes.level = self._reported_level
         self._events.append(events.level_raised(self._reported_level))
         self.levels.due_us = 0
 

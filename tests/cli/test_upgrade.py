@@ -55,3 +55,10 @@ def test_finish_prints_the_level_or_the_refusal(client: FakeClient, run: Run) ->
     assert run("upgrade", "finish", "--json") == (0, '{"level": 2}\n', "")
     client.error = Refused("pi2 runs an older release: upgrade it")
     assert run("upgrade", "finish")[::2] == (1, "raftpi: pi2 runs an older release: upgrade it\n")
+
+
+def test_a_later_level_is_not_needed_for_locks(client: FakeClient, run: Run) -> None:
+    client.members = [replace(NEW, level=2, known_level=3)]
+    assert run("upgrade", "status")[2] == (
+        "raftpi: what is new in feature level 3 cannot be used yet: run `raftpi upgrade finish`\n"
+    )

@@ -1,5 +1,7 @@
 """Who raises the feature level, and who prevents it."""
 
+import sys
+
 import pytest
 
 from raftpi.coordination import FEATURE_LEVEL, Changed, Transaction, unpack_extended_result
@@ -241,3 +243,57 @@ def test_the_leader_warns_once_of_a_member_that_went_back_to_an_older_release():
     restart(cluster, old, 1)
     cluster.run_for_us(30_000_000)
     assert len([line for line in cluster.boards[leader].journal if text in line]) == 1
+
+
+def test_a_release_that_knows_a_later_level_goes_on_with_locks(monkeypatch):
+    cluster = new_cluster(20)
+    level = FEATURE_LEVEL
+    for name, module in list(sys.modules.items()):
+        if name.startswith("raftpi.") and "FEATURE_LEVEL" in vars(module):
+            monkeypatch.setattr(module, "FEATURE_LEVEL", level + 1)
+    for node_id in cluster.boards:
+        restart(cluster, node_id, level + 1)
+    assert isinstance(Session(cluster).run(COMMAND), Changed)
+    assert levels(cluster) == {level}
+    assert isinstance(finish(cluster), QueryAnswered)
+    assert cluster.run_until(lambda: levels(cluster) == {level + 1})
+    assert isinstance(Session(cluster, 6).run(COMMAND), Changed)
+
+
+def upgraded_with_an_old_spare(seed):
+    """Return a cluster that could raise its level, with a new node of the older release."""
+    cluster = VirtualCluster(3, seed=seed, spares=1, start=False)
+    for node_id in (1, 2, 3):
+        start(cluster, node_id, 1)
+    cluster.elect()
+    for node_id in (1, 2, 3):
+        restart(cluster, node_id, FEATURE_LEVEL)
+    start(cluster, 4, 1)
+    cluster.run_for_us(2_000_000)
+    return cluster, cluster.boards[cluster.elect()]
+
+
+def test_an_old_node_is_not_added_while_a_new_level_is_in_the_log():
+    cluster, board = upgraded_with_an_old_spare(21)
+    board.node.raise_level("finish", board.local_us())
+    board.advance()
+    assert board.node.machine.level == 1
+    board.change_members("add", "add", 4)
+    cluster.run_for_us(2_000_000)
+    outcomes = {one.request: one for one in board.outcomes}
+    assert isinstance(outcomes["finish"], QueryAnswered)
+    assert isinstance(outcomes["add"], RequestRejected)
+    assert "pi4 runs an older release" in outcomes["add"].reason
+    assert len([line for line in board.journal if "pi4" in line and "older release" in line]) == 1
+
+
+def test_the_level_is_not_raised_while_an_old_node_is_being_added():
+    cluster, board = upgraded_with_an_old_spare(22)
+    board.change_members("add", "add", 4)
+    board.node.raise_level("finish", board.local_us())
+    board.advance()
+    cluster.run_for_us(2_000_000)
+    outcomes = {one.request: one for one in board.outcomes}
+    assert isinstance(outcomes["add"], MembershipChangeStarted)
+    assert outcomes["finish"].reason.startswith("pi4 runs an older release")
+    assert levels(cluster) == {1}
