@@ -3,8 +3,11 @@
 Each is a msgpack array that begins with a code. Nothing between the client and the state machine
 decodes them, except that the leader checks sizes before a command enters the log. Logs contain
 these bytes, so every version must read those of all earlier ones.
+
+Messages show decoded values with `reprlib`: `repr` raises RecursionError for a deeply nested one.
 """
 
+import reprlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -206,7 +209,7 @@ def unpack_command(data: bytes) -> tuple[Stamp, Operation]:
             return stamp, Delete(key=key, revision=revision)
     except (ValueError, TypeError) as error:
         raise ProtocolError(f"malformed command: {error}") from error
-    raise ProtocolError(f"unknown command code {code!r}")
+    raise ProtocolError(f"unknown command code {reprlib.repr(code)}")
 
 
 def pack_written(revision: int) -> bytes:
@@ -242,7 +245,7 @@ def unpack_result(data: bytes) -> Result:
             return Malformed(reason=str(reason))
     except (ValueError, TypeError) as error:
         raise ProtocolError(f"malformed result: {error}") from error
-    raise ProtocolError(f"unknown result code {code!r}")
+    raise ProtocolError(f"unknown result code {reprlib.repr(code)}")
 
 
 def pack_query(query: Query) -> bytes:
@@ -269,7 +272,7 @@ def unpack_query(data: bytes) -> Query:
             return List(prefix=prefix, after=after, limit=limit)
     except (ValueError, TypeError) as error:
         raise ProtocolError(f"malformed query: {error}") from error
-    raise ProtocolError(f"unknown query code {code!r}")
+    raise ProtocolError(f"unknown query code {reprlib.repr(code)}")
 
 
 def unpack_gets(queries: Sequence[bytes]) -> list[bytes | None]:
@@ -338,4 +341,4 @@ def _require_bytes(value: object) -> None:
 def _require_int(*values: object) -> None:
     for value in values:
         if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-            raise TypeError(f"a whole number expected, not {value!r}")
+            raise TypeError(f"a whole number expected, not {reprlib.repr(value)}")

@@ -7,6 +7,7 @@ of level 1 refuse such an entry instead of skipping it.
 A lease's id is the revision of the transaction that granted it.
 """
 
+import reprlib
 from collections.abc import Sequence
 from dataclasses import dataclass, fields
 from typing import Any, get_args, get_origin
@@ -451,7 +452,7 @@ def _make(kind: type, values: Sequence[object]) -> Any:
     """Return a `kind` with these values. Raise TypeError or ValueError if they do not fit."""
     for types, value in zip(_TYPES[kind], values, strict=True):
         if type(value) not in types or (type(value) is int and value < 0):
-            raise TypeError(f"unexpected value {value!r}")
+            raise TypeError(f"unexpected value {reprlib.repr(value)}")
     return kind(**dict(zip(_NAMES[kind], values, strict=True)))
 
 
@@ -484,7 +485,7 @@ def _kind_of(code: object, codes: dict[type, int], what: str) -> type:
     for kind, number in codes.items():
         if type(code) is int and number == code:
             return kind
-    raise ProtocolError(f"unknown {what} code {code!r}")
+    raise ProtocolError(f"unknown {what} code {reprlib.repr(code)}")
 
 
 def _unpack(data: bytes, what: str) -> tuple[Any, ...]:
@@ -500,4 +501,4 @@ def _unpack(data: bytes, what: str) -> tuple[Any, ...]:
 def _check(kind: type, *values: object) -> None:
     for value in values:
         if type(value) is not kind or (kind is int and value < 0):  # type: ignore[operator]
-            raise TypeError(f"expected {kind.__name__}, not {value!r}")
+            raise TypeError(f"expected {kind.__name__}, not {reprlib.repr(value)}")

@@ -11,6 +11,7 @@ older releases read. Version 3 has two fields more than version 2, which is used
 fields have their defaults.
 """
 
+import reprlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from struct import Struct
@@ -268,9 +269,9 @@ def _header(rest: list[Any]) -> StateHeader:
         *known, level, longest_ttl_ms, all_locks_lease = known
     if version not in (1, 2, FORMAT_VERSION) or (type(level) is int and level > FEATURE_LEVEL):
         raise ValueError(
-            f"it has version {version!r} and feature level {level!r}, but this raftpi reads only "
-            f"version {FORMAT_VERSION} and level {FEATURE_LEVEL}: install the version that wrote "
-            "it, or a later one"
+            f"it has version {reprlib.repr(version)} and feature level {reprlib.repr(level)}, but "
+            f"this raftpi reads only version {FORMAT_VERSION} and level {FEATURE_LEVEL}: install "
+            "the version that wrote it, or a later one"
         )
     settings, applied_index, horizon = known
     _require_bytes(settings)
@@ -340,13 +341,13 @@ def _piece(
 def _require_ints(*values: object) -> None:
     for value in values:
         if type(value) is not int or value < 0:
-            raise TypeError(f"expected an integer from 0 on, not {value!r}")
+            raise TypeError(f"expected an integer from 0 on, not {reprlib.repr(value)}")
 
 
 def _require_flags(*values: object) -> None:
     for value in values:
         if type(value) is not bool:
-            raise TypeError(f"expected a truth value, not {value!r}")
+            raise TypeError(f"expected a truth value, not {reprlib.repr(value)}")
 
 
 def _require_arrays(*values: object) -> None:

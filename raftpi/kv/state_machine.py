@@ -76,6 +76,7 @@ from raftpi.kv.validation import (
     command_fault,
     command_refusal,
     extended_fault,
+    lacks_lease,
     parse_puts,
     query_fault,
     query_refusal,
@@ -484,6 +485,8 @@ class KeyValueMachine:
     def _run_extended(self, index: int, command: ClientCommand) -> ExtendedResult:
         """Run a valid command. Raise CommandRefused, and change nothing, if it cannot run."""
         leases = self._leases
+        if lacks_lease(command):
+            return NoLease()
         if command.lease and (
             command.lease not in leases.leases or command.lease == leases.all_locks_lease
         ):

@@ -8,6 +8,7 @@ only the leader checks it, before the command enters the log.
 `parse_puts` is a faster parser for the most frequent command.
 """
 
+import reprlib
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, fields
 
@@ -91,7 +92,7 @@ class MachineSettings:
             value: object = getattr(self, name)
             if type(value) is not int or not 1 <= value <= ceiling:
                 raise ValueError(
-                    f"{name} must be a whole number from 1 to {ceiling}, not {value!r}"
+                    f"{name} must be a whole number from 1 to {ceiling}, not {reprlib.repr(value)}"
                 )
 
 
@@ -209,6 +210,18 @@ def extended_fault(stamp: Stamp, command: ClientCommand) -> str:
     return ""
 
 
+def lacks_lease(command: ClientCommand) -> bool:
+    """Return whether this command needs a lease, and names the lease 0, which never exists.
+
+    In a transaction, 0 means no lease. To release or to end what does not exist succeeds, as it did
+    in the logs of release 67c7934.
+    """
+    needs_lease = isinstance(command, Lock) or (
+        isinstance(command, EndLease) and not command.by_owner
+    )
+    return needs_lease and command.lease == 0
+
+
 def command_refusal(command: bytes, settings: MachineSettings) -> str:
     """Return why this command must not enter the log, with the limit and the size, or ""."""
     if is_extended(command):
@@ -241,6 +254,8 @@ def _extended_refusal(command: bytes, settings: MachineSettings) -> str:
         return refusal
     if pack_extended(stamp, parsed) != command:
         return "the command is not encoded in the shortest way"
+    if lacks_lease(parsed):  # applying it would end a member of release 67c7934
+        return "there is no lease 0"
     names = _names(parsed)
     if isinstance(parsed, Transaction):
         names += [part.prefix for part in parsed.operations if isinstance(part, DeletePrefix)]
