@@ -202,7 +202,9 @@ def export(arguments: "Namespace") -> int:
     """Print each key as a line of JSON."""
     prefix = os.fsencode(arguments.prefix)
     if arguments.directory is not None:
-        return _export_directory(arguments.directory, prefix)
+        return _export_directory(arguments, arguments.directory, prefix)
+    if arguments.before_failed_entry:
+        raise UsageError("--before-failed-entry can only be used together with --directory")
     with KeySpool(spool_directory()) as keys:
         with connect(arguments) as client:
             if arguments.stale:
@@ -213,13 +215,15 @@ def export(arguments: "Namespace") -> int:
     return 0
 
 
-def _export_directory(path: str, prefix: bytes) -> int:
+def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
     """Print the keys in a data directory, also if it is damaged. Nothing is changed there."""
-    from raftpi.cli.recover import read_directory
+    from raftpi.cli.recover import accept_failed_entry, read_directory
 
     held, machine = read_directory(path)
+    accept_failed_entry(arguments, held)
+    last_index = held.last_index if held.failed is None else held.failed.index - 1
     print_note(
-        f"STALE: {path} of {held.identity.name} ends with log entry {held.last_index}. Newer "
+        f"STALE: {path} of {held.identity.name} ends with log entry {last_index}. Newer "
         "writes may be missing, and the last ones may never have been confirmed"
     )
     if held.damage:

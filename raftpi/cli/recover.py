@@ -6,7 +6,7 @@ the most complete data, and what must be done before a new cluster is made from 
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from random import SystemRandom
 from typing import TYPE_CHECKING
@@ -33,6 +33,7 @@ from raftpi.client.known_nodes import match_name
 from raftpi.coordination import FIRST_LEVEL
 from raftpi.errors import DamagedData, DirectoryRefused, RaftpiError, Refused, UsageError
 from raftpi.find_cluster import BOARD_CONFIG, DEFAULT_DIRECTORY, ClusterEndpoints
+from raftpi.node.failed_entry import BEFORE_FAILED_ENTRY
 from raftpi.raft.configuration import majority
 
 if TYPE_CHECKING:
@@ -88,6 +89,8 @@ def recover(arguments: "Namespace") -> int:
         is_denied = any("Permission denied" in problem for problem in survey.problems.values())
         hint = ": use sudo" if is_denied else ""
         raise DamagedData(f"no directory has data that can be read{hint}")
+    if arguments.new_cluster or not arguments.json:
+        accept_failed_entry(arguments, survey.best)
     statuses = _ask(cluster)
     if arguments.new_cluster:
         assert target is not None
@@ -163,6 +166,24 @@ def read_directory(path: str) -> "tuple[HeldState, KeyValueMachine]":
             if not found[0].damage or not lock_holder(f"{path}/lock"):
                 return found
     return read_held_state(RealDisk(), path)
+
+
+def accept_failed_entry(arguments: "Namespace", held: "HeldState") -> None:
+    """Say how many entries are lost if one cannot be applied.
+
+    Raises DamagedData unless the arguments allow that.
+    """
+    failed = held.failed
+    if failed is None:
+        return
+    lost = "1 entry is" if failed.lost_count == 1 else f"{failed.lost_count} entries are"
+    problem = f"log entry {failed.index} of {held.path} cannot be applied ({failed.reason})"
+    if not arguments.before_failed_entry:
+        raise DamagedData(
+            f"{problem}. Install a later release, or add {BEFORE_FAILED_ENTRY} to use the state "
+            f"before it: then {lost} lost. Nothing was changed"
+        )
+    print_note(f"{problem}. The state before it is used: {lost} lost")
 
 
 def _check_finished(
@@ -245,6 +266,7 @@ def _document(survey: _Survey, statuses: "Sequence[NodeStatus]") -> dict[str, ob
                 "last_term": held.last_term,
                 "voters": list(_voters(held).values()),
                 "damage": held.damage or None,
+                "failed_entry": asdict(held.failed) if held.failed is not None else None,
             }
             for held in survey.held
         ],
@@ -278,6 +300,11 @@ def _advice(
     lines = [f"The most complete data is in {best.path}."] if len(survey.held) > 1 else []
     voters = _voters(best)
     others = [name for node_id, name in voters.items() if node_id != own_id]
+    stop = target.stop_command if target is not None else "stop the daemon of this board"
+    steps = [*([_demand(others)] if others else []), stop, _command(target, best, others)]
+    numbered = [f"  {number}. {step}" for number, step in enumerate(steps, 1)]
+    if best.failed is not None:
+        return [*lines, f"To go on from the state before entry {best.failed.index}:", *numbered]
     if not others:
         name = target.name if target is not None else best.identity.name
         return [*lines, f"{name} is the only voter of its cluster. Start it: nothing is lost."]
@@ -288,9 +315,7 @@ def _advice(
         f"If {majority(len(voters))} of {', '.join(voters.values())} can still start, start them: "
         "then nothing is lost.",
         "If not, make a new cluster from this data:",
-        f"  1. {_demand(others)}",
-        f"  2. {target.stop_command if target is not None else 'stop the daemon of this board'}",
-        f"  3. {_command(target, best, others)}",
+        *numbered,
     ]
 
 
@@ -309,7 +334,9 @@ def _command(target: RejoinTarget | None, best: "HeldState", others: Sequence[st
     """Return the command that makes the new cluster."""
     own = "" if target is None else target.data
     place = "" if best.path == own else f" {best.path}"
-    lost = f"--new-cluster --lost {' '.join(others)}"
+    lost = "--new-cluster" if best.failed is None else f"--new-cluster {BEFORE_FAILED_ENTRY}"
+    if others:
+        lost += f" --lost {' '.join(others)}"
     if target is None:
         return f"sudo raftpi recover {lost}   (on {best.identity.name})"
     if target.local_directory:
@@ -362,7 +389,7 @@ def _make(
     assert machine is not None
     voters = _voters(best)
     others = [name for node_id, name in voters.items() if node_id != target.node_id]
-    if not others and best.path == target.data:
+    if not others and best.path == target.data and best.failed is None:
         print_note(f"{target.name} is the only voter of its cluster: nothing was changed")
         if arguments.start:
             start_daemon(target)

@@ -6,11 +6,9 @@ of them are committed.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import groupby
-from operator import attrgetter
 
 from raftpi.command import RECOVERED_INDEX_STEP
-from raftpi.errors import DamagedData, DirectoryRefused, ProtocolError, StorageFailure
+from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, ProtocolError, StorageFailure
 from raftpi.fsck.check import check_is_directory
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.startup import take_snapshot
@@ -24,6 +22,15 @@ from raftpi.storage.snapshots import SnapshotReader
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class FailedEntry:
+    """The first entry that cannot be applied. `lost_count` counts it and all later ones."""
+
+    index: int
+    lost_count: int
+    reason: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HeldState:
     """What a data directory holds.
 
@@ -33,6 +40,7 @@ class HeldState:
     - `key_count`: how many keys there are, without those of leases
     - `longest_ttl_ms`: see `KeyValueMachine`
     - `damage`: why a node does not start with this directory, or ""
+    - `failed`: if it is not None, the keys are those before this entry
     """
 
     path: str
@@ -44,6 +52,7 @@ class HeldState:
     key_count: int
     longest_ttl_ms: int
     damage: str
+    failed: FailedEntry | None = None
 
     @property
     def position(self) -> tuple[int, int, int]:
@@ -57,7 +66,8 @@ class HeldState:
 def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
     """Return what the directory at `path` holds, and a state machine with its state.
 
-    If it is damaged, this is the newest state that can be read.
+    If it is damaged, this is the newest state that can be read. If an entry cannot be applied, it
+    is the state before that entry.
 
     Raises DirectoryRefused if it is no data directory or holds nothing, DamagedData if nobody knows
     whose it is, NewerVersion, StorageFailure.
@@ -83,13 +93,14 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         missing_count = replay.end.span.base_index - snapshot_index
         entries = () if missing_count > 0 else replay.entries[-missing_count:]
         term = replay.end.hard_state.term
-    machine = KeyValueMachine()
+    machine, failed = _state_after(file, entries)
     configuration: Configuration | None = None
     last_index = last_term = 0
     if file is not None:
-        machine, configuration = _restored(machine, file), file.meta.configuration
+        configuration = file.meta.configuration
         last_index, last_term = file.meta.index, file.meta.term
-    configuration = _apply(machine, configuration, entries)
+    for entry in entries:
+        configuration = entry.configuration or configuration
     if entries:
         last_index, last_term = entries[-1].index, entries[-1].term
     held = HeldState(
@@ -102,6 +113,7 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         key_count=sum(1 for _ in machine.lasting_items()),
         longest_ttl_ms=machine.longest_ttl_ms,
         damage=damage,
+        failed=failed,
     )
     return held, machine
 
@@ -128,25 +140,40 @@ def _restored(fresh: KeyValueMachine, file: SnapshotReader) -> KeyValueMachine:
         raise DamagedData(f"{file.path} contains no valid state: {error}") from error
 
 
-def _apply(
-    machine: KeyValueMachine, configuration: Configuration | None, entries: Sequence[LogEntry]
-) -> Configuration | None:
-    """Apply entries in their order, and return the configuration at their end."""
+def _state_after(
+    file: SnapshotReader | None, entries: Sequence[LogEntry]
+) -> tuple[KeyValueMachine, FailedEntry | None]:
+    """Return the state after a snapshot and the entries, or before the first entry that fails."""
+    machine = KeyValueMachine()
+    if file is not None:
+        machine = _restored(machine, file)
+        _configure(machine, file.meta.configuration)
+    for position, entry in enumerate(entries):
+        try:
+            _apply(machine, entry)
+        except (NewerVersion, MemoryError):
+            raise
+        except Exception as error:  # noqa: BLE001  # any bug of the state machine
+            failed = FailedEntry(
+                index=entry.index,
+                lost_count=len(entries) - position,
+                reason=f"{type(error).__name__}: {error}",
+            )
+            break
+    else:
+        return machine, None
+    del machine  # the entry may have changed a part of it
+    return _state_after(file, entries[: -failed.lost_count])[0], failed
 
-    def configure(one: Configuration) -> None:
-        machine.configure(one.machine_settings, one.timing.election_max_us)
 
-    if configuration is not None:
-        configure(configuration)
-    for kind, run in groupby(entries, attrgetter("kind")):
-        some = list(run)
-        if kind is EntryKind.COMMAND:
-            machine.apply_all(some[0].index, [entry.command for entry in some])
-            continue
-        for entry in some:
-            if entry.configuration is not None:
-                configuration = entry.configuration
-                configure(configuration)
-            elif kind is EntryKind.EXTENDED:
-                machine.apply_extended(entry.index, entry.term, entry.command)
-    return configuration
+def _apply(machine: KeyValueMachine, entry: LogEntry) -> None:
+    if entry.configuration is not None:
+        _configure(machine, entry.configuration)
+    elif entry.kind is EntryKind.COMMAND:
+        machine.apply_all(entry.index, [entry.command])
+    elif entry.kind is EntryKind.EXTENDED:
+        machine.apply_extended(entry.index, entry.term, entry.command)
+
+
+def _configure(machine: KeyValueMachine, configuration: Configuration) -> None:
+    machine.configure(configuration.machine_settings, configuration.timing.election_max_us)

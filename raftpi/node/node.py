@@ -10,11 +10,13 @@ from itertools import groupby
 from operator import attrgetter
 
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
+from raftpi.errors import NewerVersion
 from raftpi.node import events
 from raftpi.node.client_requests import ClientRequests, ReplicationLag, extended_commands
 from raftpi.node.data_limit import MemberLimits
 from raftpi.node.disk_jobs import NEVER_US, DiskSpaceMonitor, ScrubSchedule
 from raftpi.node.events import NodeEvent
+from raftpi.node.failed_entry import EntryFailed
 from raftpi.node.feature_level import FeatureLevels
 from raftpi.node.interfaces import (
     NO_OUTPUT,
@@ -598,13 +600,12 @@ class Node:
             committed = state.log.within(self.applied_index + 1, APPLIED_BYTES)
         for kind, run in groupby(committed, attrgetter("kind")):
             entries = tuple(run)
-            if kind is EntryKind.COMMAND or kind is EntryKind.EXTENDED:
-                self._requests.apply(self.machine, entries)
-            else:
-                for entry in entries:
-                    if entry.configuration is not None:
-                        self._configure_machine(entry.configuration)
-                        self._applied_configuration = (entry.index, entry.configuration)
+            try:
+                self._apply_run(kind, entries)
+            except (NewerVersion, MemoryError):
+                raise
+            except Exception as error:
+                raise EntryFailed(entries[0].index, entries[-1].index) from error
             self.applied_index = entries[-1].index
         self._requests.release_growth(self.applied_index)
         self._snapshots.applied(committed)
@@ -613,6 +614,16 @@ class Node:
         if self.machine.level != self._reported_level:
             self._level_changed()
         self.watches.commands_applied(self.machine, self.applied_index, now_us)
+
+    def _apply_run(self, kind: EntryKind, entries: Sequence[LogEntry]) -> None:
+        """Apply consecutive entries of one kind."""
+        if kind is EntryKind.COMMAND or kind is EntryKind.EXTENDED:
+            self._requests.apply(self.machine, entries)
+            return
+        for entry in entries:
+            if entry.configuration is not None:
+                self._configure_machine(entry.configuration)
+                self._applied_configuration = (entry.index, entry.configuration)
 
     def _level_changed(self) -> None:
         self._reported_level = self.machine.level

@@ -10,6 +10,7 @@ import pytest
 from raftpi.cli import rejoin
 from raftpi.command import RECOVERED_INDEX_STEP, Put, Stamp, pack_command
 from raftpi.fsck.held_state import read_held_state
+from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.configuration import Member
 from raftpi.raft.log import LogEntry
 from raftpi.storage.real_disk import RealDisk
@@ -267,3 +268,80 @@ def test_rejoin_leaves_a_running_member_alone(
     assert code == 0
     assert "runs as a member of the cluster: nothing was changed" in err
     assert "has a vote" in out
+
+
+# --- an entry that cannot be applied --------------------------------------------------------
+
+BEFORE = "--before-failed-entry"
+
+
+def break_entry(monkeypatch, broken_index):
+    """Let the state machine fail at this entry, after it has changed its key."""
+    apply_all = KeyValueMachine.apply_all
+
+    def failing(machine, index, commands):
+        results = apply_all(machine, index, commands)
+        if index <= broken_index < index + len(commands):
+            raise KeyError(0)
+        return results
+
+    monkeypatch.setattr(KeyValueMachine, "apply_all", failing)
+
+
+def test_the_state_before_a_failed_entry_is_used_only_on_request(words, run, tmp_path, monkeypatch):
+    break_entry(monkeypatch, 3)
+    data, shorter = tmp_path / "data", tmp_path / "card of pi2"
+    board(shorter, 2, 1).close()
+    before = sorted(tmp_path.rglob("*"))
+    for command in (
+        words,
+        (*words, *MAKE),
+        (*words, str(shorter), *MAKE),
+        ("export", "--directory", str(data)),
+    ):
+        code, out, err = run(*command)
+        assert (code, out) == (12, "")
+        assert f"log entry 3 of {data} cannot be applied (KeyError: 0)" in err
+        assert f"add {BEFORE} to use the state before it: then 2 entries are lost" in err
+    [held] = json.loads(run(*words, "--json")[1])["directories"]
+    assert held["failed_entry"] == {"index": 3, "lost_count": 2, "reason": "KeyError: 0"}
+    code, out, err = run("export", "--directory", str(data), BEFORE)
+    assert (code, [json.loads(line)["key"] for line in out.splitlines()]) == (0, ["k2"])
+    assert "2 entries are lost" in err
+    assert f"3. sudo raftpi recover --new-cluster {BEFORE} --lost pi2 pi3" in run(*words, BEFORE)[1]
+    assert sorted(tmp_path.rglob("*")) == before
+    code, _, err = run(*words, BEFORE, *MAKE)
+    assert code == 0
+    assert "2 entries are lost" in err
+    held, machine = read_held_state(RealDisk(), str(data))
+    assert [item.key for item in machine.lasting_items()] == [b"k2"]
+    assert (held.failed, held.last_index) == (None, 4 + RECOVERED_INDEX_STEP)
+
+
+def test_the_only_voter_goes_on_from_its_snapshot_after_a_failed_entry(
+    words, run, tmp_path, monkeypatch
+):
+    assert run(*words, *MAKE)[0] == 0
+    data = str(tmp_path / "data")
+    held, _ = read_held_state(RealDisk(), data)
+    index = held.last_index + 1
+    put = pack_command(Stamp(8, 1, 1, held.last_index), Put(key=b"new", value=b"v"))
+    store = NodeStorage.open(
+        disk=RealDisk(), directory=data, node_id=1, name="pi1", mint_replica_id=lambda: 1
+    )
+    store.append((batch(LogEntry(index=index, term=held.term, command=put)),))
+    store.close()
+    break_entry(monkeypatch, index)
+    assert f"2. sudo raftpi recover --new-cluster {BEFORE}\n" in run(*words, BEFORE)[1]
+    code, _, err = run(*words, "--new-cluster", BEFORE)
+    assert code == 0
+    assert "1 entry is lost" in err
+    held, _ = read_held_state(RealDisk(), data)
+    assert (held.failed, held.key_count) == (None, 3)
+
+
+def test_the_option_for_a_failed_entry_loses_nothing_without_one(words, run, tmp_path):
+    code, out, err = run("export", "--directory", str(tmp_path / "data"), BEFORE)
+    assert (code, len(out.splitlines())) == (0, 3)
+    assert "lost" not in err
+    assert run("export", BEFORE)[0] == 2

@@ -96,6 +96,12 @@ def add_export(commands: "Commands") -> None:
         help="read a data directory instead of the cluster, with all entries of its log. Nothing "
         "is changed there",
     )
+    export.add_argument(
+        "--before-failed-entry",
+        action="store_true",
+        help="with --directory: if an entry of the log cannot be applied, use the state before "
+        "it. That entry and all later ones are lost",
+    )
 
 
 IMPORT = """\

@@ -84,6 +84,12 @@ def add_recover(commands: "Commands") -> None:
         metavar="NAME",
         help="all other boards that had a vote. They must be switched off",
     )
+    recover.add_argument(
+        "--before-failed-entry",
+        action="store_true",
+        help="if an entry of the log cannot be applied, use the state before "
+        "it. That entry and all later ones are lost",
+    )
     recover.add_argument("--start", action="store_true", help="also start the daemon")
     _add_place(recover)
     add_key(recover, "client key")
