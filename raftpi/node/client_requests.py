@@ -245,6 +245,7 @@ class ClientRequests:
         self._limits = limits
         self._growth = PendingGrowth()
         self._refused = RefusedCommands()
+        self._led_term = 0
         self._proposals: list[WaitingCommand] = []
         self._proposed_bytes = 0
         self._queries: list[WaitingRead] = []
@@ -348,6 +349,10 @@ class ClientRequests:
         commands do.
         """
         self.has_accepted_held = False
+        state = self._raft.state
+        # Here, because what has waited for the election is appended before the role is reported.
+        if state.current_term != self._led_term and state.role is Role.LEADER:
+            self._begin_to_lead(applied_index)
         if (self._queries or self._proposals) and waits_for_leader(self._raft, now_us):
             return
         if self._queries:
@@ -387,9 +392,10 @@ class ClientRequests:
         self.waiting.add_commands(index, proposals)
         return index + len(proposals) - 1
 
-    def leadership_gained(self, applied_index: int) -> None:
+    def _begin_to_lead(self, applied_index: int) -> None:
         """Count what is in the log from former leaders as growth, until it is applied."""
         log = self._raft.state.log
+        self._led_term = self._raft.current_term
         self._refused = RefusedCommands()  # another leader may have accepted them meanwhile
         self._growth = PendingGrowth()
         self._growth.add(log.last_index, size_bytes(log.between(applied_index + 1, log.last_index)))

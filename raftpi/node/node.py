@@ -557,7 +557,6 @@ class Node:
         self._events.append(events.role_changed(change, self.configuration))
         self.silence.due_us = now_us
         if change.role is Role.LEADER:
-            self._requests.leadership_gained(self.applied_index)
             self._leases.leadership_gained(change.term, self.machine, now_us)
             self.levels.leadership_gained()
         else:

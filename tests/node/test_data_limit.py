@@ -8,6 +8,7 @@ from raftpi.node import CommandCommitted, RequestRejected, client_requests
 from raftpi.node.data_limit import REPORT_INTERVAL_US, MemberLimits
 from raftpi.node.status import status_of
 from raftpi.raft.messages import MemberReport
+from raftpi.raft.ready import Role
 from raftpi.sim.cluster import VirtualCluster
 from tests.node.coordination import new_cluster
 from tests.node.test_node import followers, outcome
@@ -263,3 +264,21 @@ def test_a_held_command_that_waits_for_a_snapshot_does_not_keep_the_node_busy():
     node._requests.has_accepted_held = True
     node._requests.propose(node.machine, node.applied_index, cluster.now_us, is_log_full=True)
     assert not node._requests.has_accepted_held
+
+
+def test_a_command_that_waited_for_the_election_is_not_refused_as_in_an_earlier_term():
+    cluster, first = cluster_with(15, pi1=25_000, pi2=25_000, pi3=25_000)
+    writer = Writer(cluster)
+    writer.put(b"a", 2 * VALUE_BYTES)
+    command = Writer(cluster, session_id=6).command(Put(key=b"b", value=b"v" * VALUE_BYTES))
+    assert isinstance(writer.send(command), RequestRejected)
+    second = followers(cluster, first)[0]
+    cluster.boards[first].transfer("transfer", second)
+    assert cluster.run_until(lambda: cluster.leader() == second)
+    writer.delete(b"a")
+    assert is_written(writer.send(command))
+    cluster.boards[second].transfer("transfer", first)
+    assert cluster.run_until(lambda: cluster.node(first).raft.role is Role.CANDIDATE)
+    cluster.boards[first].outcomes.clear()
+    cluster.submit(first, command)
+    assert is_written(outcome(cluster, first))
