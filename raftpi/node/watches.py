@@ -297,7 +297,7 @@ class Watches:
     def _wake_for(self, keys: list[bytes], locks: list[bytes]) -> None:
         """Check the watches that want one of these keys or locks in the next round."""
         for is_lock, names in ((False, keys), (True, locks)):
-            for name in set(names):
+            for name in dict.fromkeys(names):  # a set has another order in each process
                 self._wake((is_lock, True, name))
                 for length in self._prefix_lengths:
                     self._wake((is_lock, False, name[:length]))
