@@ -45,10 +45,20 @@ class History:
     steps with Puts, by their last revision.
     """
 
-    __slots__ = ("_count", "_decoded", "_size_bytes", "_steps", "_taken_revision", "begin")
+    __slots__ = (
+        "_count",
+        "_decoded",
+        "_limit_count",
+        "_size_bytes",
+        "_steps",
+        "_taken_revision",
+        "begin",
+    )
 
-    def __init__(self, begin: int) -> None:
+    def __init__(self, begin: int, limit_count: int | None = None) -> None:
+        """Keep at most `limit_count` changes, by default HISTORY_COUNT."""
         self.begin = begin
+        self._limit_count = limit_count or HISTORY_COUNT
         self._steps: deque[tuple[int, int, _Changes | Sequence[bytes]]] = deque()
         self._decoded: dict[int, _Changes] = {}
         self._count = 0
@@ -61,7 +71,7 @@ class History:
         self._steps.append((last_revision, size_bytes, puts))
         self._size_bytes += size_bytes
         self._count += len(puts)
-        if self._count > HISTORY_COUNT or self._size_bytes > HISTORY_BYTES:
+        if self._count > self._limit_count or self._size_bytes > HISTORY_BYTES:
             self._forget_oldest()
 
     def add(
@@ -79,7 +89,7 @@ class History:
         self._steps.append((last_revision, size_bytes, changes))
         self._size_bytes += size_bytes
         self._count += len(keys) + len(locks)
-        if self._count > HISTORY_COUNT or self._size_bytes > HISTORY_BYTES:
+        if self._count > self._limit_count or self._size_bytes > HISTORY_BYTES:
             self._forget_oldest()
 
     def changes_since(self, watch: Watch, applied_index: int) -> Watched | None:
@@ -129,7 +139,7 @@ class History:
         """Forget so much that the history does not reach its limits again with the next write."""
         steps = self._steps
         while len(steps) > 1 and (
-            self._count > HISTORY_COUNT * 3 // 4 or self._size_bytes > HISTORY_BYTES * 3 // 4
+            self._count > self._limit_count * 3 // 4 or self._size_bytes > HISTORY_BYTES * 3 // 4
         ):
             self.begin, size_bytes, changes = steps.popleft()
             self._size_bytes -= size_bytes

@@ -106,6 +106,7 @@ class KeyValueMachine:
     __slots__ = (
         "_applied_index",
         "_history",
+        "_history_count",
         "_leases",
         "_packed_settings",
         "_sessions",
@@ -116,8 +117,11 @@ class KeyValueMachine:
         "level",
     )
 
-    def __init__(self, state: MachineState | None = None) -> None:
-        """Start with an empty state, or with the restored `state`."""
+    def __init__(self, state: MachineState | None = None, history_count: int | None = None) -> None:
+        """Start with an empty state, or with the restored `state`.
+
+        `history_count` is how many changes are kept for watches, see `History`.
+        """
         if state is None:
             state = _empty_state()
         # Kept encoded, since another version may have added settings that this one does not know.
@@ -128,7 +132,8 @@ class KeyValueMachine:
         self._leases = state.leases
         self._applied_index = state.applied_index
         self._view: StateSnapshot | None = None
-        self._history = History(state.applied_index)
+        self._history = History(state.applied_index, history_count)
+        self._history_count = history_count
         self._shortest_ttl_ms = 0
         # The feature level in force.
         self.level = state.level
@@ -441,7 +446,7 @@ class KeyValueMachine:
 
     def restorer(self) -> StateRestorer["KeyValueMachine"]:
         """Return a restorer that makes a new machine from the blocks of a snapshot."""
-        return StateRestorer(KeyValueMachine)
+        return StateRestorer(lambda state: KeyValueMachine(state, self._history_count))
 
     def digest(self) -> int:
         """Return a CRC-32 of the whole state, for comparing replicas.
