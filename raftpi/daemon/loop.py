@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from raftpi import __version__
 from raftpi.config.file import Config
-from raftpi.daemon.client_api import ClientRequestHandler, IdentifyTimer, ReplySocket
+from raftpi.daemon.client_api import ClientRequestHandler, IdentifyTimer
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.disk_queue import Completion, DiskQueue
 from raftpi.daemon.fault_injection import FaultInjector
@@ -28,6 +28,7 @@ from raftpi.node.interfaces import NO_OUTPUT
 from raftpi.node.status import headline_of, status_of
 from raftpi.raft.configuration import profile_name
 from raftpi.raft.messages import Hello
+from raftpi.request_handler import ReplySocket
 from raftpi.status import Condition, NodeStatus, pack_status
 from raftpi.systemd import Journal, SystemdNotifier, status_line
 from raftpi.transport.peer_protocol import UNKNOWN_SENDER, FramePacker, PeerFrame, unpack_frame

@@ -27,7 +27,7 @@ def status_of(node: Node, *, name: str, now_us: int) -> NodeStatus:
         name=name,
         cluster_id=configuration.cluster_id if configuration is not None else 0,
         replica_id=node.replica_id,
-        condition=_condition(node).value,
+        condition=condition_of(node).value,
         role=raft.role.value if configuration is not None else "none",
         term=raft.current_term,
         leader=node.leader_node_id(),
@@ -82,7 +82,7 @@ def headline_of(node: Node) -> tuple[object, ...]:
     )
 
 
-def _condition(node: Node) -> Condition:
+def condition_of(node: Node) -> Condition:
     if node.is_stopping:
         return Condition.STOPPING
     if node.has_lost_memory():

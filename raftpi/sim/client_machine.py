@@ -1,260 +1,199 @@
-"""The machine of a client: a clock that may run fast or slow, a process, and its connections.
+"""The machine of a client: a clock that may run fast or slow, a process, and its threads.
 
-The process consists of tasks. A task is a generator that yields what it waits for, and goes on with
-the result: `outcome = yield machine.sleep(1_000)`. It ends with its process. While the process is
-paused, everything that it waits for waits too, and its clock goes on.
+A thread is a `VirtualCaller`, which makes the calls of the client library (`client/caller.py`) on
+virtual time. Its program is a generator like these calls:
+`entry = yield from caller.call(key_value_calls.get(caller, key, timeout_us))`.
 """
 
-from collections.abc import Callable, Generator
-from dataclasses import dataclass
-from functools import partial
-from typing import Any
+from collections.abc import Callable, Sequence
+from itertools import count
+from random import Random
 
-from raftpi.node import NotLeader, OutcomeUnknown, RequestOutcome
+from raftpi.client.caller import Caller, CallEvent, Steps, T
+from raftpi.client.known_nodes import LatestCluster
+from raftpi.client.watch_calls import FOREVER_US
+from raftpi.raft.configuration import PROFILES
+from raftpi.sim.client_network import ClientConnection, ClientLink, TrafficObserver
 from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import SimulatedNode
-from raftpi.sim.virtual_time import Action, DriftingClock, SeededRandom
+from raftpi.sim.node_driver import endpoint_of
+from raftpi.sim.virtual_time import DriftingClock, SeededRandom
+from raftpi.transport.client_protocol import Request
 
-DELAY_US = (100, 400)
-LATE_PROBABILITY = 0.5
-
-# Begins to wait for something, and passes the result to the task.
-Wait = Callable[[Callable[[Any], None]], None]
-Task = Generator[Wait, Any, None]
-
-
-@dataclass(slots=True, eq=False)
-class Attempt:
-    """A request on its way to a board; it identifies the request there.
-
-    `arrived_us` is when it reached the board. `on_answered` is called when the board answers,
-    `on_outcome` when the answer arrives.
-    """
-
-    machine: "ClientMachine"
-    life: int
-    on_outcome: Callable[[RequestOutcome], None]
-    on_answered: Callable[["Attempt", RequestOutcome], None] | None = None
-    arrived_us: int = 0
-
-    def answer(self, outcome: RequestOutcome) -> None:
-        """Send the outcome back to the client."""
-        if self.on_answered is not None:
-            self.on_answered(self, outcome)
-        self.machine.deliver(self, outcome)
-
-
-# Passes a request to a board.
-Ask = Callable[[SimulatedNode, Attempt], None]
+# The client library looks for a leader about this often, whatever the election timeout is.
+SEARCH_PERIOD_US = 40_000
 
 
 class ClientMachine:
-    """A machine on which one program runs; `begin` gives the tasks of a new process.
+    """A machine on which one program runs.
 
-    With `is_cut_off`, nothing passes from or to it. With `is_deaf`, only its requests do. With
-    `late_us`, half of the messages come up to that much later. `loss` is the probability that a
-    message is lost. A request without an answer is sent again after `retry_after_us`, and one that
-    was not accepted after at most `retry_pause_us`.
+    `life` changes with each start and end of its process. While the process is paused, everything
+    that it waits for waits too, and its clock goes on.
+
+    If the cluster's election timeout is longer than that of the profile "wired", the timers of
+    calls run for at least `timer_slack_us`. Else such a run would mostly look for the leader.
     """
 
     def __init__(
-        self,
-        cluster: VirtualCluster,
-        clock: DriftingClock,
-        rng: SeededRandom,
-        *,
-        loss: float,
-        retry_after_us: int,
-        retry_pause_us: int,
+        self, cluster: VirtualCluster, clock: DriftingClock, rng: SeededRandom, *, loss: float
     ) -> None:
+        """Create a machine without a process. `loss`: see `ClientLink`."""
         self.clock = clock
         self.rng = rng
-        self.is_cut_off = False
-        self.is_deaf = False
-        self.late_us = 0
-        self.is_running = False
-        self.node_ids = sorted(cluster.boards)
-        self.node_id = rng.pick(self.node_ids)
-        self._boards = cluster.boards
-        self._scheduler = cluster.scheduler
-        self.loss = loss
-        self.retry_after_us = retry_after_us
-        self.retry_pause_us = retry_pause_us
+        self.scheduler = cluster.scheduler
+        self.link = ClientLink(cluster.scheduler, rng.stream("link"), loss)
+        self.boards = {endpoint_of(board.name): board for board in cluster.boards.values()}
+        self.endpoints = rng.sample(list(self.boards), len(self.boards))
+        time_scale = cluster.context.timing.election_max_us // PROFILES["wired"].election_max_us
+        self.timer_slack_us = max(0, time_scale - 1) * SEARCH_PERIOD_US
+        self.latest = LatestCluster()
+        self.threads: list[VirtualCaller] = []
         self.life = 0
-        self._waiting: list[Action] | None = None
-
-    @property
-    def is_paused(self) -> bool:
-        return self._waiting is not None
+        self.is_running = False
+        self.is_paused = False
 
     def local_us(self) -> int:
         """Return what the clock of this machine shows."""
-        return self.clock.local_us(self._scheduler.now_us)
-
-    # --- the process --------------------------------------------------------------------------
+        return self.clock.local_us(self.scheduler.now_us)
 
     def start(self) -> None:
-        """Start a new process without any tasks."""
-        self.life += 1
-        self._waiting = None
+        """Start a new process without any threads."""
+        self.kill()
+        self.latest = LatestCluster()
         self.is_running = True
 
     def kill(self) -> None:
-        """End the process at once; the clock goes on."""
-        self.resume_clock()
+        """End the process at once. What it has sent may still arrive."""
         self.life += 1
-        self._waiting = None
         self.is_running = False
+        threads, self.threads = self.threads, []
+        for thread in threads:
+            thread.end()
+        self.resume()
 
     def pause(self) -> None:
         """Stop the process, or suspend the machine, until `resume`."""
-        if self.is_running and self._waiting is None:
-            self._waiting = []
-            self.clock.suspend(self._scheduler.now_us)
+        if self.is_running and not self.is_paused:
+            self.is_paused = True
+            self.clock.suspend(self.scheduler.now_us)
 
     def resume(self) -> None:
-        """Let the process continue with everything that has happened meanwhile, in its order."""
-        self.resume_clock()
-        waiting, self._waiting = self._waiting or [], None
-        life = self.life
-        for action in waiting:
-            if self.life == life:
-                action()
-
-    def resume_clock(self) -> None:
-        if self._waiting is not None:
-            self.clock.resume(self._scheduler.now_us)
-
-    def run_task(self, task: Task, value: object = None) -> None:
-        """Let a task begin, or go on with what it has waited for."""
-        try:
-            wait = task.send(value)
-        except StopIteration:
-            return
-        wait(partial(self.run_task, task))
-
-    def _at(self, when_us: int, action: Action) -> None:
-        """Do something at this virtual time, unless the process has ended; a pause delays it."""
-        life = self.life
-
-        def act() -> None:
-            if self.life != life:
-                return
-            if self._waiting is not None:
-                self._waiting.append(action)
-            else:
-                action()
-
-        self._scheduler.at(when_us, act)
-
-    # --- what a task can wait for -------------------------------------------------------------
-
-    def sleep(self, span_us: int) -> Wait:
-        """Wait for this time by the clock of this machine."""
-        return self.sleep_until(self.local_us() + max(1, span_us))
-
-    def sleep_until(self, local_us: int) -> Wait:
-        """Wait until the clock of this machine shows this time."""
-        when_us = self.clock.virtual_us(max(local_us, self.local_us()))
-        return lambda resume: self._at(when_us, lambda: resume(None))
-
-    def call(self, ask: Ask, *, limit_us: int, wait_us: int = 0) -> Wait:
-        """Send a request to one board after another, until one has an outcome for it.
-
-        The result is the outcome, or None after `limit_us`. The answer to an earlier attempt counts
-        too. `wait_us` is how long a board may take on purpose.
-        """
-        until_us = self.local_us() + limit_us
-        return lambda resume: _Call(self, ask, until_us, wait_us, resume).begin()
-
-    # --- the network --------------------------------------------------------------------------
-
-    def send(
-        self,
-        ask: Ask,
-        on_outcome: Callable[[RequestOutcome], None],
-        on_answered: Callable[[Attempt, RequestOutcome], None] | None = None,
-        *,
-        node_id: int = 0,
-    ) -> None:
-        """Send one request to a board, by default to the one that this client asks at present."""
-        if self.is_cut_off or self.rng.happens(self.loss):
-            return
-        board = self._boards[node_id or self.node_id]
-        attempt = Attempt(self, self.life, on_outcome, on_answered)
-
-        def arrive() -> None:
-            attempt.arrived_us = self._scheduler.now_us
-            ask(board, attempt)
-
-        self._scheduler.after(self._delay_us(), arrive)
-
-    def _delay_us(self) -> int:
-        delay_us = self.rng.between(*DELAY_US)
-        if self.late_us and self.rng.happens(LATE_PROBABILITY):
-            delay_us += self.rng.below(self.late_us)
-        return delay_us
-
-    def deliver(self, attempt: Attempt, outcome: RequestOutcome) -> None:
-        """Carry an answer to the process that has asked."""
-        is_lost = self.is_cut_off or self.is_deaf or self.rng.happens(self.loss)
-        if attempt.life == self.life and not is_lost:
-            when_us = self._scheduler.now_us + self._delay_us()
-            self._at(when_us, lambda: attempt.on_outcome(outcome))
+        """Let the threads continue in any order, with everything that has happened meanwhile."""
+        if self.is_paused:
+            self.is_paused = False
+            self.clock.resume(self.scheduler.now_us)
+            for thread in self.rng.sample(self.threads, len(self.threads)):
+                thread.wake()
 
 
-class _Call:
-    """A request that is sent again until there is an outcome."""
+class VirtualCaller(Caller):
+    """A thread of the present process of a machine, with connections of its own."""
 
     def __init__(
         self,
         machine: ClientMachine,
-        ask: Ask,
-        until_us: int,
-        wait_us: int,
-        resume: Callable[[Any], None],
+        observer: TrafficObserver | None = None,
+        is_closing: Callable[[], bool] = lambda: False,
     ) -> None:
+        """`is_closing`: see `Caller`."""
+        random = Random(machine.rng.new_id())
+        super().__init__(machine.endpoints, is_closing, machine.latest, random)
         self._machine = machine
-        self._ask = ask
-        self._until_us = until_us
-        self._retry_after_us = wait_us + machine.retry_after_us
-        self._resume = resume
-        self._attempt = 0
-        self._is_done = False
+        self._observer = observer or TrafficObserver()
+        self._ids = count(1)
+        self._connections: dict[str, ClientConnection] = {}
+        self._events: list[CallEvent] = []
+        self._program: Steps[None] | None = None
+        # The virtual time at which the program continues if nothing happens.
+        self._timer_us = FOREVER_US
+        self._slack_us = 0
 
-    def begin(self) -> None:
-        """Send the request for the first time."""
-        self._send(0)
+    # --- for programs -------------------------------------------------------------------------
 
-    def _send(self, attempt: int) -> None:
-        machine = self._machine
-        if self._is_done or attempt != self._attempt:
-            return
-        if machine.local_us() >= self._until_us:
-            self._finish(None)
-            return
-        self._attempt += 1
-        machine.send(self._ask, partial(self._on_outcome, self._attempt))
-        timer = machine.sleep(self._retry_after_us)
-        timer(partial(self._on_timeout, self._attempt))
+    def start(self, program: Steps[None]) -> None:
+        """Run a program until it returns or the process ends."""
+        self._machine.threads.append(self)
+        self._program = program
+        self._wait_until(next(program, FOREVER_US))
 
-    def _on_timeout(self, attempt: int, _: object) -> None:
-        if not self._is_done and attempt == self._attempt:
-            self._machine.node_id = self._machine.rng.pick(self._machine.node_ids)
-            self._send(attempt)
+    def call(self, steps: Steps[T]) -> Steps[T]:
+        """Make a call of the client library, as `Client` does."""
+        self._slack_us = self._machine.timer_slack_us
+        try:
+            return (yield from steps)
+        finally:
+            self._slack_us = 0
+            self._cancel()
 
-    def _on_outcome(self, attempt: int, outcome: RequestOutcome) -> None:
-        if self._is_done:
-            return
-        if not isinstance(outcome, NotLeader | OutcomeUnknown):
-            self._finish(outcome)
-        elif attempt == self._attempt:
+    def sleep(self, span_us: int) -> Steps[None]:
+        """Wait for this time by the clock of the machine."""
+        until_us = self.now_us() + max(1, span_us)
+        while self.now_us() < until_us:
+            yield until_us
+
+    def end(self) -> None:
+        """End the thread at once, as SIGKILL does. Nothing that it does later has an effect."""
+        program, self._program = self._program, None
+        self._cancel()
+        if program is not None:
+            program.close()
+
+    # --- for the client library ---------------------------------------------------------------
+
+    def now_us(self) -> int:
+        return self._machine.local_us()
+
+    def wake(self) -> None:
+        self._set_timer(self._machine.scheduler.now_us + 1)
+
+    def next_id(self) -> int:
+        return next(self._ids)
+
+    def send(self, endpoint: str, request: Request, now_us: int) -> bool:
+        self._observer.sent(request)
+        return super().send(endpoint, request, now_us)
+
+    def send_frame(self, endpoint: str, request_id: int, frame: bytes, now_us: int) -> bool:
+        if self._program is None:
+            return False
+        connection = self._connections.get(endpoint)
+        if connection is None or connection.is_lost:
             machine = self._machine
-            self._attempt += 1
-            machine.node_id = outcome.leader or machine.rng.pick(machine.node_ids)
-            pause = machine.sleep(machine.rng.below(machine.retry_pause_us))
-            pause(lambda _: self._send(attempt + 1))
+            connection = self._connections[endpoint] = ClientConnection(
+                machine.link, machine.boards[endpoint], self._continue, self._observer
+            )
+        return connection.send_request(request_id, frame)
 
-    def _finish(self, outcome: RequestOutcome | None) -> None:
-        self._is_done = True
-        self._resume(outcome)
+    # --- running ------------------------------------------------------------------------------
+
+    def _cancel(self) -> None:
+        for connection in self._connections.values():
+            connection.cancel()
+
+    def _continue(self, events: Sequence[CallEvent]) -> None:
+        if self._program is None:
+            return
+        self._events += events
+        if self._machine.is_paused:
+            return
+        events, self._events = self._events, []
+        try:
+            self._wait_until(self._program.send(events))
+        except StopIteration:
+            self.end()
+
+    def _wait_until(self, local_us: int) -> None:
+        if local_us < FOREVER_US:
+            machine = self._machine
+            earliest_us = machine.scheduler.now_us + 1 + self._slack_us
+            self._set_timer(max(machine.clock.virtual_us(local_us), earliest_us))
+
+    def _set_timer(self, when_us: int) -> None:
+        """Let the program continue at this time at the latest. It may continue earlier."""
+        if when_us < self._timer_us:
+            self._timer_us = when_us
+            self._machine.scheduler.at(when_us, lambda: self._on_timer(when_us))
+
+    def _on_timer(self, when_us: int) -> None:
+        if when_us == self._timer_us:
+            self._timer_us = FOREVER_US
+            self._continue(())

@@ -52,6 +52,8 @@ class VirtualCluster:
         snapshot_entry_count: int = SNAPSHOT_ENTRY_COUNT,
         snapshot_log_bytes: int = SNAPSHOT_LOG_BYTES,
         feature_level: int = FIRST_LEVEL,
+        data_limit_bytes: int = 0,
+        history_count: int | None = None,
     ) -> None:
         """Create boards with healthy disks and exact clocks; start them unless `start` is False.
 
@@ -82,6 +84,8 @@ class VirtualCluster:
             snapshot_entry_count=snapshot_entry_count,
             snapshot_log_bytes=snapshot_log_bytes,
             feature_level=feature_level,
+            data_limit_bytes=data_limit_bytes,
+            history_count=history_count,
         )
         self.scheduler = scheduler
         self.network = network

@@ -12,6 +12,7 @@ from operator import attrgetter
 
 from raftpi.command import SessionExpired, Stamp, pack_result, unpack_listing
 from raftpi.coordination import KeyChange, LockState, StatePage, Watch, Watched
+from raftpi.errors import RaftpiError, Timeout
 from raftpi.raft.log import LogEntry
 from raftpi.sim.reference_state import ReferenceState, name_of
 from raftpi.sim.virtual_time import MILLION, Violation
@@ -53,6 +54,7 @@ class CoordinationChecks:
         self._renewed_us: dict[int, int] = {}
         self._expired_us: dict[int, tuple[int, int]] = {}
         self._elected_us = 0
+        self._calls: list[tuple[int, Sequence[Stamp], RaftpiError | None]] = []
 
     def committed(self, entry: LogEntry) -> None:
         """Apply an entry that the first replica has committed."""
@@ -89,12 +91,11 @@ class CoordinationChecks:
 
     def check_read(
         self, prefix: bytes, index: int, body: bytes, called_index: int, *, is_exact: bool
-    ) -> dict[bytes, bytes | None]:
-        """Check a listing that has everything up to `index`. Return the value of each key in it.
+    ) -> None:
+        """Check a listing that has everything up to `index`.
 
-        With `is_exact`, `prefix` is the whole key, and its value is None if it does not exist. The
-        board may have applied more than `index`, so the place of the read is the first one that
-        explains it.
+        With `is_exact`, `prefix` is the whole key. The board may have applied more than `index`, so
+        the place of the read is the first one that explains it.
         """
         items = unpack_listing(body).items
         found = [KeyChange(key=one.key, value=one.value, revision=one.revision) for one in items]
@@ -108,7 +109,26 @@ class CoordinationChecks:
                 f"{prefix!r} was read as {found}, and was never so from {first} on",
             )
         self.seen_index = max(self.seen_index, place)
-        return dict.fromkeys([prefix] * is_exact) | {one.key: one.value for one in items}
+
+    def call_ended(self, client: int, stamps: Sequence[Stamp], failure: RaftpiError | None) -> None:
+        """Note how a call has ended that has sent one command with these stamps."""
+        self._calls.append((client, stamps, failure))
+
+    def check_calls(self) -> None:
+        """Check that each command has run as often as its client was told.
+
+        That is once after a result, at most once after Timeout, and never after another error. Call
+        this at the end, because a request may arrive long after its call has ended.
+        """
+        for client, stamps, failure in self._calls:
+            found = [self.reference.executed.get((one.session_id, one.sequence)) for one in stamps]
+            indexes = [executed.index for executed in found if executed is not None]
+            allowed = (1,) if failure is None else (0, 1) if isinstance(failure, Timeout) else (0,)
+            if len(indexes) not in allowed:
+                told = "a result" if failure is None else repr(failure)
+                raise Violation(
+                    "linearizability", f"client {client} got {told}; the command ran at {indexes}"
+                )
 
     # --- watches ------------------------------------------------------------------------------
 

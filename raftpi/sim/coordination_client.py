@@ -1,73 +1,46 @@
 """Simulated programs that use watches, leases, locks and transactions, and what may happen to them.
 
-`LockUser` holds and releases locks by the rules of the client library (`client.lease_rules`),
-`Writer` changes and reads keys, and `Watcher` follows the changes. Each runs on a machine with its
-own clock, which `ClientFaults` pauses, kills or cuts off.
+They make the calls of the client library. `LockUser` holds and releases locks, `Writer` changes and
+reads keys, and `Watcher` follows the changes. Each runs on a machine with its own clock, which
+`ClientFaults` pauses, kills or cuts off.
 """
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, TypeVar
 
+from raftpi.client import key_value_calls, lease_calls, watch_calls
+from raftpi.client.caller import Steps, T
+from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
-from raftpi.command import (
-    CompareAndSwap,
-    Delete,
-    Get,
-    List,
-    Operation,
-    Put,
-    Result,
-    Stamp,
-    pack_command,
-    pack_query,
-    unpack_result,
-)
+from raftpi.client.watch_calls import WatchEvent, WatchState
+from raftpi.command import CompareAndSwap, Delete, Get, List, Operation, Put, Result
 from raftpi.coordination import (
-    Changed,
     ClientCommand,
     ConditionFailed,
     DeletePrefix,
     EndLease,
     ExtendedResult,
-    KeyChange,
-    Lock,
     LockIsHeld,
-    LockRequested,
-    LockState,
     RevisionIs,
-    StateRead,
+    StatePage,
     Transaction,
     TransactionCondition,
     TransactionOperation,
-    Unlock,
     ValueIs,
     Watch,
-    pack_extended,
-    unpack_extended_result,
-    unpack_state_page,
-    unpack_watched,
+    Watched,
 )
-from raftpi.node import (
-    CommandCommitted,
-    NotLeader,
-    OutcomeUnknown,
-    QueryAnswered,
-    RequestOutcome,
-    RequestRejected,
-)
-from raftpi.sim.client_machine import Ask, Attempt, ClientMachine, Task, Wait
-from raftpi.sim.coordination_checks import EXPIRED, CoordinationChecks
+from raftpi.errors import LockTaken, RaftpiError, Refused, Timeout, Unavailable
+from raftpi.sim.client_machine import ClientMachine, VirtualCaller
+from raftpi.sim.coordination_checks import CoordinationChecks
 from raftpi.sim.trace import Trace
+from raftpi.sim.traffic_checks import TrafficChecks
 from raftpi.sim.virtual_time import EventScheduler, SeededRandom, Violation
 
-Found = TypeVar("Found")
-# Something that a task does step by step, with a result.
-Steps = Generator[Wait, Any, Found]
-
 KEY_PREFIX = b"key"
-EXTENDED = Transaction | Lock | Unlock | EndLease
+# The only reason for which the cluster may refuse what these programs ask.
+DATA_LIMIT = "the data would exceed the memory limit"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,13 +49,14 @@ class CoordinationWorkload:
 
     `ttl_us` is the time to live that they ask for. `hold_us`, `think_us` and `patience_us` are the
     longest times for which a lock is held, nothing is done, and a lock is waited for. `fault_us` is
-    the average time between two faults of clients, 0 for none.
+    the average time between two faults of clients, 0 for none. Values have up to `value_bytes`.
     """
 
     writers: int
     watchers: int
     locks: int
     keys: int
+    value_bytes: int
     ttl_us: int
     hold_us: int
     think_us: int
@@ -99,9 +73,9 @@ class CoordinationWorkload:
 
 
 class CoordinationClient:
-    """A program that sends one command at a time, and begins again whenever it was killed.
+    """A program that makes one call at a time, and begins again whenever it was killed.
 
-    With `busy` set to False it begins nothing new.
+    With `busy` set to False it begins nothing new. `failure` is the error of its last call.
     """
 
     def __init__(
@@ -121,16 +95,17 @@ class CoordinationClient:
         self.checks = checks
         self.rng = machine.rng
         self._trace = partial(trace, number)
-        self._known_index = 0
+        self.failure: RaftpiError | None = None
+        self._timeout_us = workload.ttl_us
         self._count = 0
-        self._turn = machine.node_ids.index(machine.node_id)
         self.start()
 
     def start(self) -> None:
         """Start the process of this program."""
         self.machine.start()
-        self._begin_session()
-        self.machine.run_task(self._run())
+        self._traffic = TrafficChecks(self.checks, self.machine.scheduler)
+        self._caller = VirtualCaller(self.machine, self._traffic)
+        self._caller.start(self._run())
 
     def give_up(self) -> None:
         """End the program."""
@@ -140,250 +115,148 @@ class CoordinationClient:
         """Return whether this program believes to hold a lock."""
         return False
 
-    def _run(self) -> Task:
+    def _run(self) -> Steps[None]:
         raise NotImplementedError
 
-    # --- requests -----------------------------------------------------------------------------
-
-    def _begin_session(self) -> None:
-        self._session_id = self.rng.new_id()
-        self._began_index = self._known_index
-        self._sequence = 0
+    def _call(self, steps: Steps[T]) -> Steps[T | None]:
+        """Make a call. The result is None if it fails in a way that a program must expect."""
+        self.failure = None
+        try:
+            return (yield from self._caller.call(steps))
+        except (Timeout, Unavailable, LockTaken, Refused) as error:
+            if type(error) is Refused and DATA_LIMIT not in str(error):
+                raise
+            self.failure = error
+            self._trace(f"was told: {error}")
+            return None
 
     def _command(self, command: Operation | ClientCommand) -> Steps[Result | ExtendedResult | None]:
-        """Run a command; the result is None if the outcome is unknown."""
-        self._sequence += 1
-        stamp = Stamp(
-            session_id=self._session_id,
-            sequence=self._sequence,
-            first_pending=self._sequence,
-            began_index=self._began_index,
+        """Run a command; the result is None if it fails."""
+        self._trace(f"asks to {' '.join(str(command).split())}")
+        self._traffic.stamps.clear()
+        answer = yield from self._call(
+            key_value_calls.commit(self._caller, command, self._timeout_us)
         )
-        unpack: Callable[[bytes], Result | ExtendedResult]
-        if isinstance(command, EXTENDED):
-            packed, unpack = pack_extended(stamp, command), unpack_extended_result
-        else:
-            packed, unpack = pack_command(stamp, command), unpack_result
-        self._trace(f"asks to {command}")
-        called_index = self.checks.seen_index
-        outcome = yield from self._call(lambda board, attempt: board.submit(attempt, packed))
-        if not isinstance(outcome, CommandCommitted):
-            return None
-        self._known_index = max(self._known_index, outcome.index)
-        self.checks.check_command(stamp, outcome.result, called_index)
-        if outcome.result == EXPIRED:
-            self._begin_session()
+        self.checks.call_ended(self.number, tuple(self._traffic.stamps), self.failure)
+        if answer is None:
             return None
         self.answered_count += 1
-        result = unpack(outcome.result)
-        self._trace(f"was told: {result}")
-        return result
+        self._trace(f"was told: {answer[1]}")
+        return answer[1]
 
-    def _call(self, ask: Ask, wait_us: int = 0) -> Steps[RequestOutcome | None]:
-        """Send a request until there is an outcome, or until the time to live has passed."""
-        limit_us = self.workload.ttl_us + wait_us
-        outcome: RequestOutcome | None = yield self.machine.call(
-            ask, limit_us=limit_us, wait_us=wait_us
-        )
-        if isinstance(outcome, RequestRejected):
-            raise Violation("error", f"client {self.number} was told {outcome.reason}")
-        return outcome
+    def _draw_value(self) -> bytes:
+        self._count += 1
+        value = b"%d.%d" % (self.number, self._count)
+        return value.ljust(self.rng.below(self.workload.value_bytes))
 
-    # --- watches ------------------------------------------------------------------------------
+    def _pause(self, longest_us: int) -> Steps[None]:
+        return self._caller.sleep(self.rng.below(longest_us))
 
-    def _next_changes(self, watch: Watch) -> Steps[tuple[Watch, Sequence[KeyChange | LockState]]]:
-        """Wait for changes. Return them, and the watch that goes on behind them.
 
-        If the board does not know all changes any more, the state takes their place.
-        """
-        wait_us = self.workload.ttl_us // 2
-        outcome = yield from self._call(
-            lambda board, attempt: board.watch(attempt, watch, wait_us), wait_us
-        )
-        if not isinstance(outcome, QueryAnswered):
-            return watch, ()
-        watched = unpack_watched(outcome.body)
-        if watched.is_reset:
-            return (yield from self._read_state(watch))
-        if watched.is_stale or watched.revision < watch.after:
-            self._ask_next_board()
-        if watched.revision < watch.after:
-            return watch, ()
-        self.checks.check_watched(watch, watched)
-        changes = watched.locks if watch.locks else watched.keys
-        return replace(watch, after=watched.revision), changes
+class _CheckedLeases(RenewedLeases):
+    """Calls `on_trusted` with each lease that the client library begins to renew."""
 
-    def _read_state(self, watch: Watch) -> Steps[tuple[Watch, Sequence[KeyChange | LockState]]]:
-        """Read everything that is watched, as it is after the last changes that were seen."""
-        read = StateRead(
-            locks=watch.locks,
-            prefix=watch.prefix,
-            exact=watch.exact,
-            after_name=b"",
-            revision=watch.after,
-        )
-        outcome = yield from self._call(lambda board, attempt: board.read_state(attempt, read))
-        if not isinstance(outcome, QueryAnswered):
-            return watch, ()
-        page = unpack_state_page(outcome.body)
-        self.checks.check_state(watch, page)
-        return replace(watch, after=page.revision), page.locks if watch.locks else page.keys
+    def __init__(self, on_trusted: Callable[[LeaseTrust], None]) -> None:
+        super().__init__()
+        self._on_trusted = on_trusted
 
-    def _ask_next_board(self) -> None:
-        """Ask the boards in turn, so that the only one that is up to date is found in time.
-
-        The turns go on where the last one ended, not at the board that a hint has named since then.
-        """
-        self._turn += 1
-        node_ids = self.machine.node_ids
-        self.machine.node_id = node_ids[self._turn % len(node_ids)]
-
-    def _pause(self, longest_us: int) -> Wait:
-        return self.machine.sleep(self.rng.below(longest_us))
+    def add(self, trust: LeaseTrust) -> None:
+        self._on_trusted(trust)
+        super().add(trust)
 
 
 class LockUser(CoordinationClient):
-    """Holds one lock after another, each for a while, and writes keys that the lock protects."""
+    """Holds one lock after another, each for a while, and writes keys that the lock protects.
+
+    Now and then it uses a lease without a lock, or closes its client and makes a new one.
+    """
 
     _is_holding: Callable[[], bool] = staticmethod(lambda: False)
-    # The board that has confirmed the last renewal, or 0.
-    _renewing_id = 0
 
     def has_lock(self) -> bool:
         """Return whether this program believes to hold a lock."""
         return self._is_holding()
 
-    def _run(self) -> Task:
+    def _run(self) -> Steps[None]:
+        leases = self._new_leases()
         while self.busy:
-            sent_us = self.machine.local_us()
-            granted = yield from self._command(Transaction(ttl_ms=self.workload.ttl_us // 1_000))
-            if not isinstance(granted, Changed):
-                yield self._pause(self.workload.think_us)
-                continue
-            lease = self._new_lease(granted, sent_us)
-            self.machine.run_task(self._renew(lease))
-            while self.busy and self._is_trusted(lease):
-                if not (yield from self._use_lock(lease)):
-                    break
-                yield self._pause(self.workload.think_us)
-            lease.give_up("the program ends it")
-            if self.busy and self.rng.happens(0.5):
-                yield from self._command(EndLease(lease=lease.lease))
+            if self.rng.happens(0.1):
+                yield from self._use_lease(leases)
+            else:
+                yield from self._use_lock(leases)
+            if leases.is_closed:
+                leases = self._new_leases()
+            yield from self._pause(self.workload.think_us)
 
-    def _new_lease(self, granted: Changed, sent_us: int) -> LeaseTrust:
-        """Return a lease whose command was sent for the first time at `sent_us`."""
-        lease = LeaseTrust(granted.revision, granted.ttl_ms * 1_000, sent_us)
-        self.checks.lease_granted(lease.lease, self._while_running(self._is_trusted, lease))
-        return lease
+    def _new_leases(self) -> RenewedLeases:
+        """Return the leases of a new client, and start the thread that renews them."""
+        leases = _CheckedLeases(
+            lambda trust: self.checks.lease_granted(trust.lease, self._belief(trust.is_trusted))
+        )
+        traffic = TrafficChecks(self.checks, self.machine.scheduler)
+        caller = VirtualCaller(self.machine, traffic, leases.is_interrupted)
 
-    def _is_trusted(self, lease: LeaseTrust) -> bool:
-        return lease.is_trusted(self.machine.local_us())
+        def maintain() -> Steps[None]:
+            while not leases.is_closed:
+                yield from caller.call(lease_calls.maintain(caller, leases))
+            yield from caller.call(lease_calls.finish(caller, leases))
 
-    def _renew(self, lease: LeaseTrust) -> Task:
-        """Renew a lease for as long as it is trusted."""
-        number = 0
-        while self._is_trusted(lease):
-            if self.machine.local_us() < lease.next_renewal_us:
-                yield self.machine.sleep_until(lease.next_renewal_us)
-                continue
-            number += 1
-            node_id = self._renewing_id or self.machine.node_id
-            lease.renewal_sent(number, self.machine.local_us())
-            self.machine.send(
-                lambda board, attempt: board.renew(attempt, lease.lease),
-                partial(self._on_renewed, lease, number, node_id),
-                partial(self._on_renewal_answered, lease),
-                node_id=node_id,
-            )
-            # Unless it answers, the next renewal goes to the board that commands go to.
-            self._renewing_id = 0
+        caller.start(maintain())
+        return leases
 
-    def _on_renewal_answered(
-        self, lease: LeaseTrust, attempt: Attempt, outcome: RequestOutcome
-    ) -> None:
-        if isinstance(outcome, QueryAnswered):
-            self.checks.renewal_counted(lease.lease, attempt.arrived_us)
-
-    def _on_renewed(
-        self, lease: LeaseTrust, number: int, node_id: int, outcome: RequestOutcome
-    ) -> None:
-        if isinstance(outcome, QueryAnswered):
-            self._renewing_id = node_id
-            lease.renewal_confirmed(number, self.machine.local_us())
-        elif isinstance(outcome, RequestRejected):
-            lease.give_up(outcome.reason)
-        elif isinstance(outcome, NotLeader | OutcomeUnknown):
-            self.machine.node_id = outcome.leader or self.rng.pick(self.machine.node_ids)
-
-    def _use_lock(self, lease: LeaseTrust) -> Steps[bool]:
-        """Request a lock, hold it for a while and release it.
-
-        Return False if it is unknown whether the lock was requested or released: then only the end
-        of the lease releases it.
-        """
-        name = b"lock%d" % self.rng.below(self.workload.locks)
-        claim = LockClaim(name, lease, b"client %d" % self.number)
-        answer = yield from self._command(claim.command())
-        if not isinstance(answer, LockRequested):
-            return False
-        claim.requested(answer)
-        yield from self._wait_for(claim, answer.revision)
-        if claim.is_held(self.machine.local_us()):
-            self._trace(f"holds {name.decode()} with token {claim.token}")
-            self._is_holding = self._while_running(self._holds, claim)
-            self.checks.lock_accepted(self.number, name, claim.token, self._is_holding)
-            yield from self._write_under(claim)
-        command = claim.release()
-        if command is None or not self._is_trusted(lease):
-            return False
-        return (yield from self._command(command)) is not None
-
-    def _holds(self, claim: LockClaim) -> bool:
-        return claim.is_held(self.machine.local_us())
-
-    def _while_running(self, believes: Callable[[Found], bool], what: Found) -> Callable[[], bool]:
+    def _belief(self, holds_at: Callable[[int], bool]) -> Callable[[], bool]:
         """Return a function that tells whether this process still believes something.
 
         A paused process does, until its clock says otherwise.
         """
-        life = self.machine.life
-        return lambda: self.machine.life == life and believes(what)
+        machine, life = self.machine, self.machine.life
+        return lambda: machine.life == life and holds_at(machine.local_us())
 
-    def _wait_for(self, claim: LockClaim, revision: int) -> Steps[None]:
-        """Wait until the lock is granted, the lease is lost or the patience is at its end."""
-        until_us = self.machine.local_us() + self.rng.below(self.workload.patience_us)
-        watch = Watch(
-            locks=True,
-            prefix=claim.name,
-            exact=True,
-            after=revision,
-            lease=claim.lease.lease if self.rng.happens(0.5) else 0,
+    def _use_lease(self, leases: RenewedLeases) -> Steps[None]:
+        """Let a key exist for a while."""
+        caller, ttl_us = self._caller, self.workload.ttl_us
+        self._trace("asks for a lease")
+        trust = yield from self._call(lease_calls.grant(caller, leases, ttl_us, self._timeout_us))
+        if trust is not None:
+            put = Put(key=KEY_PREFIX + b".%d" % self.number, value=self._draw_value())
+            yield from self._command(Transaction(operations=(put,), lease=trust.lease))
+            yield from self._pause(ttl_us)
+            self._trace(f"ends the lease {trust.lease}")
+            yield from self._call(lease_calls.end(caller, leases, trust, self._timeout_us))
+
+    def _use_lock(self, leases: RenewedLeases) -> Steps[None]:
+        """Request a lock, hold it for a while and release it."""
+        caller, ttl_us = self._caller, self.workload.ttl_us
+        name = b"lock%d" % self.rng.below(self.workload.locks)
+        value, wait_us = b"client %d" % self.number, self.rng.below(self.workload.patience_us)
+        self._trace(f"asks for {name.decode()}")
+        claim = yield from self._call(
+            lease_calls.acquire(caller, leases, name, value, ttl_us, wait_us, self._timeout_us)
         )
-        has_faults = self.checks.healthy_since_us is None
-        if has_faults and not claim.token and self.rng.happens(0.3):
-            # What any board has applied may be older than the request.
-            self._ask_next_board()
-            _, states = yield from self._read_state(replace(watch, after=0))
-            self._observe(claim, states)
-        while (
-            not claim.token and self._is_trusted(claim.lease) and self.machine.local_us() < until_us
-        ):
-            # The leader is the first to know, and it confirms the renewals.
-            self.machine.node_id = self._renewing_id or self.machine.node_id
-            watch, states = yield from self._next_changes(watch)
-            self._observe(claim, states)
-
-    def _observe(self, claim: LockClaim, states: Sequence[KeyChange | LockState]) -> None:
-        for state in states:
-            if isinstance(state, LockState):
-                claim.observed(state)
+        if claim is None:
+            return
+        self.answered_count += 1
+        self._trace(f"holds {name.decode()} with token {claim.token}")
+        self._is_holding = self._belief(claim.is_held)
+        self.checks.lock_accepted(self.number, name, claim.token, self._is_holding)
+        yield from self._write_under(claim)
+        if not self.has_lock():
+            self._trace(f"has lost {name.decode()}: {claim.lease.loss}")
+            leases.end(claim.lease, "it is lost")
+        elif not self.busy or self.rng.happens(0.1):
+            self._trace("closes its client")
+            leases.close()
+        else:
+            self._trace(f"releases {name.decode()}")
+            yield from self._call(
+                lease_calls.release(caller, leases, claim, ttl_us, self._timeout_us)
+            )
 
     def _write_under(self, claim: LockClaim) -> Steps[None]:
         """Write while the lock is held, on the condition that it is."""
         until_us = self.machine.local_us() + self.rng.below(self.workload.hold_us)
-        while claim.is_held(self.machine.local_us()) and self.machine.local_us() < until_us:
-            self._count += 1
-            put = Put(key=b"%s.owner" % claim.name, value=b"%d.%d" % (self.number, self._count))
+        while self.busy and self.has_lock() and self.machine.local_us() < until_us:
+            put = Put(key=b"%s.owner" % claim.name, value=self._draw_value())
             condition = LockIsHeld(name=claim.name, token=claim.token)
             lease = claim.lease.lease if self.rng.happens(0.3) else 0
             result = yield from self._command(
@@ -391,47 +264,36 @@ class LockUser(CoordinationClient):
             )
             if isinstance(result, ConditionFailed) and claim.is_held(self.machine.local_us()):
                 raise Violation("lock", f"client {self.number} holds {claim.name!r} no more")
-            yield self._pause(self.workload.hold_us // 2)
+            yield from self._pause(self.workload.hold_us // 2)
 
 
 class Writer(CoordinationClient):
     """Reads and changes keys with all kinds of commands."""
 
-    def _run(self) -> Task:
+    def _run(self) -> Steps[None]:
         self._seen: dict[bytes, bytes | None] = {}
         while self.busy:
             if self.rng.happens(0.3):
                 yield from self._read()
             else:
                 yield from self._command(self._draw_command())
-            yield self._pause(self.workload.think_us)
+            yield from self._pause(self.workload.think_us)
 
     def _read(self) -> Steps[None]:
         """Read one key, or all."""
         key = self._draw_key()
-        is_whole = self.rng.happens(0.3)
-        query = pack_query(
-            List(prefix=KEY_PREFIX, after=b"", limit=1_000) if is_whole else Get(key=key)
-        )
-        called_index = self.checks.seen_index
-        outcome = yield from self._call(lambda board, attempt: board.ask(attempt, query))
-        if isinstance(outcome, QueryAnswered):
-            self.answered_count += 1
-            self._known_index = max(self._known_index, outcome.index)
-            self._seen |= self.checks.check_read(
-                KEY_PREFIX if is_whole else key,
-                outcome.index,
-                outcome.body,
-                called_index,
-                is_exact=not is_whole,
+        query = List(prefix=KEY_PREFIX, after=b"", limit=1_000)
+        listing = yield from self._call(
+            key_value_calls.ask(
+                self._caller, query if self.rng.happens(0.3) else Get(key=key), self._timeout_us
             )
+        )
+        if listing is not None:
+            self.answered_count += 1
+            self._seen |= {key: None} | {item.key: item.value for item in listing.items}
 
     def _draw_key(self) -> bytes:
         return KEY_PREFIX + b"%d" % self.rng.below(self.workload.keys)
-
-    def _draw_value(self) -> bytes:
-        self._count += 1
-        return b"%d.%d" % (self.number, self._count)
 
     def _draw_command(self) -> Operation | ClientCommand:
         key, value, kind = self._draw_key(), self._draw_value(), self.rng.random()
@@ -466,6 +328,16 @@ class Writer(CoordinationClient):
         return Transaction(conditions=tuple(conditions), operations=tuple(operations))
 
 
+class Newcomer(CoordinationClient):
+    """Adds one key, and ends when the cluster has written or refused it."""
+
+    def _run(self) -> Steps[None]:
+        put = Put(key=KEY_PREFIX + b".new", value=self._draw_value())
+        while self.busy:
+            result = yield from self._command(put)
+            self.busy = result is None and not isinstance(self.failure, Refused)
+
+
 class Watcher(CoordinationClient):
     """Follows the changes of keys or locks, and now and then begins again at an earlier revision.
 
@@ -474,28 +346,63 @@ class Watcher(CoordinationClient):
 
     revision = 0
 
-    def _run(self) -> Task:
+    def last_change(self) -> int:
+        """Return the revision of the last committed change of what it watches, or 0."""
+        reference = self.checks.reference
+        changes = reference.changes(self._watch, reference.index)
+        return changes[-1].revision if changes else 0
+
+    def _run(self) -> Steps[None]:
         is_exact = self.rng.happens(0.2)
         is_of_locks = self.rng.happens(0.3)
         prefix = self.rng.pick((b"", KEY_PREFIX, KEY_PREFIX + b"1"))
-        watch = Watch(
+        self._watch = Watch(
             locks=is_of_locks,
             prefix=b"lock0" if is_of_locks else prefix or KEY_PREFIX + b"0" * is_exact,
             exact=is_exact,
-            after=self.revision,
+            after=0,
         )
-        kept = [watch.after]
+        ttl_us = self.workload.ttl_us
+        state = yield from self._begin(self.revision if self.rng.happens(0.7) else None)
+        kept = [self.revision]
         while True:
-            if self.rng.happens(0.1):
-                self._ask_next_board()
-            watch, changes = yield from self._next_changes(watch)
-            self.revision = watch.after
-            if changes:
-                kept.append(watch.after)
-            if self.busy and self.rng.happens(0.05):
-                watch = replace(watch, after=self.rng.pick(kept))
-            if self.busy and self.rng.happens(0.05):
-                yield self._pause(self.workload.ttl_us)
+            timeout_us = self.rng.pick((2 * ttl_us, ttl_us // 2, ttl_us // 30))
+            event = yield from self._caller.call(
+                watch_calls.next_event(self._caller, state, timeout_us)
+            )
+            if event is not None:
+                self._check(event)
+                kept.append(event.revision)
+            elif not state.needs_state:
+                self._check(WatchEvent(revision=state.position()))
+            if self.busy and self.rng.happens(0.03):
+                state = yield from self._begin(self.rng.pick(kept))
+            if self.busy and self.rng.happens(0.03):
+                yield from self._pause(ttl_us)
+
+    def _begin(self, after: int | None) -> Steps[WatchState]:
+        """Begin to watch after this revision, or from now on."""
+        watch, called_index = self._watch, self.checks.seen_index
+        state = WatchState(locks=watch.locks, prefix=watch.prefix, exact=watch.exact, after=after)
+        while state.after is None:
+            yield from self._call(watch_calls.start(self._caller, state, self._timeout_us))
+        if after is None and state.after < called_index:
+            raise Violation("watch", f"a watch begins at {state.after}, before {called_index}")
+        self.revision = state.after
+        self._trace(f"watches {watch.prefix!r} after {self.revision}")
+        return state
+
+    def _check(self, event: WatchEvent) -> None:
+        """Check that the event has everything between the last one and its own revision."""
+        watch, revision = replace(self._watch, after=self.revision), event.revision
+        keys, locks = event.changes, event.locks
+        if event.is_reset:
+            self._trace(f"has read the state at {revision}")
+            self.checks.check_state(watch, StatePage(revision=revision, keys=keys, locks=locks))
+        else:
+            self._trace(f"has seen everything up to {revision}")
+            self.checks.check_watched(watch, Watched(revision=revision, keys=keys, locks=locks))
+        self.revision = revision
 
 
 class ClientFaults:
@@ -553,10 +460,10 @@ class ClientFaults:
         elif kind == "is killed":
             machine.kill()
         elif kind == "is slow":
-            machine.late_us = ttl_us * 3 // 2
+            machine.link.late_us = ttl_us * 3 // 2
         else:
-            machine.is_cut_off = kind == "is cut off"
-            machine.is_deaf = not machine.is_cut_off
+            machine.link.is_cut_off = kind == "is cut off"
+            machine.link.is_deaf = not machine.link.is_cut_off
         self._scheduler.after(span_us, lambda: self._end(client))
 
     def _end(self, client: CoordinationClient) -> None:
@@ -567,12 +474,11 @@ class ClientFaults:
     def _recover(self, client: CoordinationClient) -> None:
         """End all faults of one client."""
         machine = client.machine
-        machine.is_cut_off = machine.is_deaf = False
-        machine.late_us = 0
         self._trace_fault(client, "has no fault")
+        machine.link.repair()
         if not machine.is_running:
             client.start()
-        elif machine.is_paused:
+        else:
             machine.resume()
 
     def _trace_fault(self, client: CoordinationClient, text: str) -> None:

@@ -3,13 +3,15 @@
 `CoordinationRun` lets a new cluster agree on the feature level. Then it starts the clients and
 their faults, and compares what they are told with the committed log. When the cluster is healthy
 again, `check_end` lets the holders of all locks die, and expects that others get these locks in
-time, that all leases end, and that every watcher sees all changes.
+time, that all leases end, that the cluster works after a power cut of all boards, and that every
+watcher sees all changes.
 """
 
 from collections.abc import Callable
 
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.sim.client_machine import ClientMachine
+from raftpi.sim.client_network import RETRANSMIT_US
 from raftpi.sim.cluster import VirtualCluster
 from raftpi.sim.coordination_checks import CoordinationChecks
 from raftpi.sim.coordination_client import (
@@ -17,6 +19,7 @@ from raftpi.sim.coordination_client import (
     CoordinationClient,
     CoordinationWorkload,
     LockUser,
+    Newcomer,
     Watcher,
     Writer,
 )
@@ -28,8 +31,6 @@ from raftpi.sim.virtual_time import DriftingClock, SeededRandom, Violation
 LATE_US = 150_000
 # Within this many times to live all leases have ended and all changes were seen.
 END_TTLS = 4
-# A client that no board can serve tries again at least this often in a time to live.
-RETRIES_PER_TTL = 50
 
 
 class CoordinationRun:
@@ -52,10 +53,11 @@ class CoordinationRun:
         self.clients: list[CoordinationClient] = []
         self._cluster = cluster
         self._plan = plan
+        self._rng = SeededRandom(f"clients {plan.seed}")
         self._workload = workload
         self._faults: ClientFaults | None = None
 
-    def start(self, rng: SeededRandom) -> None:
+    def start(self) -> None:
         """Start all clients in a new cluster, and let faults happen to them."""
         self._expect(
             "a new cluster has the highest feature level",
@@ -63,18 +65,23 @@ class CoordinationRun:
         )
         roles: list[type[CoordinationClient]] = [LockUser] * self._plan.workload.clients
         roles += [Writer] * self._workload.writers + [Watcher] * self._workload.watchers
-        for number, role in enumerate(roles, 1):
-            machine = self._new_machine(rng.stream(f"client {number}"))
-            self.clients.append(role(number, machine, self._workload, self.checks, self._trace))
+        for role in roles:
+            self._add_client(role)
         if self._workload.fault_us:
             self._faults = ClientFaults(
                 self.clients,
                 self._workload,
                 self._cluster.scheduler,
                 self._cluster.context.trace,
-                rng.stream("client faults"),
+                self._rng.stream("client faults"),
             )
             self.checks.on_accepted = self._faults.lock_accepted
+
+    def _add_client(self, role: type[CoordinationClient]) -> CoordinationClient:
+        number = len(self.clients) + 1
+        machine = self._new_machine(self._rng.stream(f"client {number}"))
+        self.clients.append(role(number, machine, self._workload, self.checks, self._trace))
+        return self.clients[-1]
 
     def _new_machine(self, rng: SeededRandom) -> ClientMachine:
         drift_ppm = self._workload.drift_ppm
@@ -82,15 +89,7 @@ class CoordinationRun:
             drift_ppm=rng.pick((-drift_ppm, drift_ppm, rng.between(-drift_ppm, drift_ppm))),
             offset_us=rng.below(1_000_000_000),
         )
-        workload = self._plan.workload
-        return ClientMachine(
-            self._cluster,
-            clock,
-            rng,
-            loss=workload.loss,
-            retry_after_us=workload.retry_after_us,
-            retry_pause_us=self._workload.ttl_us // RETRIES_PER_TTL,
-        )
+        return ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
 
     def _trace(self, client: int, text: str) -> None:
         self._cluster.context.trace.client(self._cluster.now_us, client, text)
@@ -100,15 +99,16 @@ class CoordinationRun:
         if self._faults is not None:
             self._faults.stop()
         for client in self.clients:
-            client.machine.loss = 0.0
+            client.machine.link.loss = 0.0
 
     def check_end(self) -> None:
         """Check that everything comes to its end in a cluster without faults."""
-        # Until then, what was lost before has been sent again.
-        self._cluster.run_for_us(2 * self._plan.workload.retry_after_us)
+        # Until then, the clients have noticed which of their connections are dead.
+        self._cluster.run_for_us(2 * RETRANSMIT_US)
         self.checks.healthy_since_us = self._cluster.now_us
         locks = self.checks.reference.locks
         for client in self.clients:
+            client.busy = False
             if client.has_lock():
                 client.give_up()
         silent = {name: lock.token for name, lock in locks.items()}
@@ -118,18 +118,27 @@ class CoordinationRun:
                 name not in locks or locks[name].token != token for name, token in silent.items()
             ),
         )
-        for client in self.clients:
-            client.busy = False
-            if isinstance(client, LockUser):
-                client.give_up()
         self._expect("each lease ends", lambda: not self.checks.reference.leases)
-        last_index = self.checks.reference.index
-        watchers = [client for client in self.clients if isinstance(client, Watcher)]
+        self.checks.healthy_since_us = None
+        if "power" not in self._plan.disabled:
+            self._check_power_cut()
+        goals = [(one, one.last_change()) for one in self.clients if isinstance(one, Watcher)]
         self._expect(
             "each watcher sees all changes",
-            lambda: all(watcher.revision >= last_index for watcher in watchers),
+            lambda: all(watcher.revision >= revision for watcher, revision in goals),
         )
-        self.checks.healthy_since_us = None
+        self.checks.check_calls()
+
+    def _check_power_cut(self) -> None:
+        """Cut the power of all boards at once. Afterwards a single write must be answered."""
+        cluster = self._cluster
+        running = [node.node_id for node in cluster.live()]
+        for node_id in running:
+            cluster.crash(node_id, tearing=self._plan.tearing)
+        for node_id in running:
+            cluster.start(node_id)
+        newcomer = self._add_client(Newcomer)
+        self._expect("a write is answered after a power cut", lambda: not newcomer.busy)
 
     def _expect(self, what: str, condition: Callable[[], bool]) -> None:
         if not self._cluster.run_until(condition, END_TTLS * self._workload.ttl_us):

@@ -9,20 +9,23 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
 from operator import itemgetter
+from typing import Protocol
 
 from raftpi.coordination import StateRead, Watch
 from raftpi.errors import DamagedData, NoSpace, RaftpiError, StorageFailure
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node import CommandCommitted, Node, NodeOutput, NodeResults, PeerMessage, RequestOutcome
-from raftpi.node.interfaces import JobDone, StateMachine
+from raftpi.node.interfaces import JobDone
 from raftpi.node.members import MemberChange
 from raftpi.node.startup import restore_machine
+from raftpi.node.status import status_of
 from raftpi.raft import invariants
 from raftpi.raft.bootstrap import Bootstrap
 from raftpi.raft.configuration import Configuration, Timing
 from raftpi.raft.invariants import StepView
 from raftpi.raft.ready import Role
 from raftpi.raft.state import Limits
+from raftpi.request_handler import ReplySocket, RequestHandler
 from raftpi.sim.disk import PowerCut, Tearing, corrupt_last_batch, read_surviving_log
 from raftpi.sim.disk_queue import DiskQueue, StorageDevice
 from raftpi.sim.durable_log import DurableLog
@@ -38,6 +41,7 @@ from raftpi.sim.trace import CommitHistory, Trace
 from raftpi.sim.virtual_time import DriftingClock, EventScheduler, SeededRandom, Violation
 from raftpi.storage.disk_space import OutOfSpace
 from raftpi.storage.store import NodeStorage
+from raftpi.transport.client_protocol import CallerRole
 
 DIRECTORY = "/var/lib/raftpi"
 # Passes an input to a node, with the time of its clock.
@@ -50,7 +54,7 @@ class CodeUnderTest:
 
     node: type[Node] = Node
     store: type[NodeStorage] = NodeStorage
-    machine: Callable[[], StateMachine] = KeyValueMachine
+    machine: type[KeyValueMachine] = KeyValueMachine
 
 
 @dataclass(slots=True, kw_only=True)
@@ -59,7 +63,8 @@ class SimulationContext:
 
     `initial_members` are the node id and name of each initial member. `priorities`, `limits`,
     `segment_bytes`, `reserve_bytes` and the settings for snapshots are as in a configuration file.
-    `feature_level` is the highest level that the nodes know.
+    `feature_level` is the highest level that the nodes know. `data_limit_bytes`: see `Node`.
+    `history_count`: see `KeyValueMachine`.
     """
 
     scheduler: EventScheduler
@@ -79,6 +84,20 @@ class SimulationContext:
     snapshot_entry_count: int
     snapshot_log_bytes: int
     feature_level: int
+    data_limit_bytes: int
+    history_count: int | None
+
+
+class AcceptedConnection(ReplySocket, Protocol):
+    """The connection of a client to the process of a board."""
+
+    def process_ended(self) -> None:
+        """Handle the end of that process."""
+
+
+def endpoint_of(name: str) -> str:
+    """Return where clients reach the board with this name."""
+    return f"tcp://{name}:7201"
 
 
 def make_node(
@@ -109,7 +128,7 @@ def make_node(
             lease_reads=context.lease_reads,
         )
     try:
-        machine = restore_machine(context.code.machine(), store)
+        machine = restore_machine(context.code.machine(None, context.history_count), store)
     except DamagedData as error:
         raise Violation("storage", f"{name}: {error}") from error
     return context.code.node(
@@ -126,6 +145,7 @@ def make_node(
         priorities=context.priorities,
         snapshot_entry_count=context.snapshot_entry_count,
         snapshot_log_bytes=context.snapshot_log_bytes,
+        data_limit_bytes=context.data_limit_bytes,
         feature_level=context.feature_level,
     )
 
@@ -154,7 +174,7 @@ class SimulatedNode:
     process ends by itself after a disk error. `journal` holds the lines of its journal, and `log`
     what the disk durably holds of the log.
 
-    Invariant: there is a disk queue exactly while there is a node.
+    Invariant: there are a disk queue and a request handler exactly while there is a node.
     """
 
     def __init__(
@@ -171,6 +191,7 @@ class SimulatedNode:
         self.device = device
         self.clock = clock
         self.node: Node | None = None
+        self.has_power = False
         self.incarnation = 0
         self.replica_id = 0
         # The end of its log was damaged, and it is not yet on disk that its votes count again.
@@ -182,6 +203,8 @@ class SimulatedNode:
         self.on_failure: Callable[[SimulatedNode], None] = lambda board: None
         self._context = context
         self._disk_queue: DiskQueue | None = None
+        self._handler: RequestHandler | None = None
+        self._connections: list[AcceptedConnection] = []
         self.log = DurableLog(device.disk, DIRECTORY)
         # What the next start must find on disk.
         self._durable_state: DurableState | None = None
@@ -200,6 +223,7 @@ class SimulatedNode:
         """Open the data directory and run a node on it."""
         assert self.node is None, f"{self.name} runs already"
         self._trace_input("starts")
+        self.has_power = True
         self._begin_process()
         try:
             store = self._open()
@@ -237,6 +261,7 @@ class SimulatedNode:
             rng=self._context.rng.stream(f"{self.name} {self.incarnation}"),
             now_us=self.local_us(),
         )
+        self._handler = self._new_handler(self.node)
         self._check_start(self.node)
         self.report_shortage(store.out_of_space)
         self._disk_queue.run(())  # begins maintenance that the start has left to do
@@ -244,6 +269,7 @@ class SimulatedNode:
 
     def start_and_lose_power(self, effect_count: int, tearing: Tearing) -> None:
         """Begin a start, and cut the power after this number of effects on the disk."""
+        self.has_power = False
         self._begin_process()
         self.device.disk.cut_after(effect_count)
         try:
@@ -258,6 +284,7 @@ class SimulatedNode:
 
     def lose_power(self, tearing: Tearing = Tearing.SECTORS) -> None:
         """Cut the power: unsynced data may be lost, and a write under way happens in part."""
+        self.has_power = False
         self._stop_process("loses its power")
         self.device.disk.crash(self.device.rng, tearing)
 
@@ -327,6 +354,18 @@ class SimulatedNode:
         self._receive(
             InputKind.FRAME,
             lambda node, now_us: node.receive(send.cluster_id, send.message, now_us),
+        )
+
+    def accept(self, connection: AcceptedConnection) -> None:
+        """Accept a connection of a client. The board must be up."""
+        self._connections.append(connection)
+
+    def receive_request(self, connection: AcceptedConnection, frame: bytes) -> None:
+        """Handle a frame from a client whose connection this process has accepted."""
+        handler, frames = self._handler, [(b"", frame, CallerRole.ORDINARY)]
+        assert handler is not None, f"{self.name} is down"
+        self._receive(
+            InputKind.REQUEST, lambda node, now_us: handler.receive(connection, frames, now_us)
         )
 
     def submit(self, request: object, command: bytes) -> None:
@@ -462,6 +501,7 @@ class SimulatedNode:
         """Queue disk jobs, answer clients, and write journal lines."""
         if answers.jobs:
             disk_queue.run(answers.jobs)
+        for_clients: list[RequestOutcome] = []
         for outcome in answers.outcomes:
             if isinstance(outcome, CommandCommitted):
                 in_force = node.raft.state.cluster
@@ -472,8 +512,13 @@ class SimulatedNode:
             answer = getattr(request, "answer", None)
             if answer is not None:
                 answer(outcome)
+            elif isinstance(request, tuple) and request[0] in self._connections:
+                for_clients.append(outcome)
             elif request is not None:
                 self.outcomes.append(outcome)
+        if self._handler is not None:
+            for connection, replies in self._handler.take_replies(for_clients).items():
+                connection.send(replies)
         for event in answers.events:
             self.log_event(event.text)
 
@@ -601,6 +646,12 @@ class SimulatedNode:
             reserve_bytes=self._context.reserve_bytes,
         )
 
+    def _new_handler(self, node: Node) -> RequestHandler:
+        members = tuple((one, name, endpoint_of(name), "") for one, name in self._configured)
+        return RequestHandler(
+            node, lambda now_us: status_of(node, name=self.name, now_us=now_us), lambda: members
+        )
+
     def _including_self(self, boards: tuple[tuple[int, str], ...]) -> tuple[tuple[int, str], ...]:
         me = (self.node_id, self.name)
         return boards if me in boards else (*boards, me)
@@ -636,6 +687,7 @@ class SimulatedNode:
     def power_lost(self, tearing: Tearing = Tearing.SECTORS) -> None:
         """Handle a power cut that `VirtualDisk.cut_after` caused; the power soon returns."""
         self.log_fault("loses its power between two effects")
+        self.has_power = False
         if self._disk_queue is not None:
             self._disk_queue.close()
             self._remember_durable_state(self._disk_queue)
@@ -651,10 +703,13 @@ class SimulatedNode:
     def _drop_node(self) -> None:
         if self.node is not None:
             self._remember_configuration(self.node)
-        self.node = None
+        self.node = self._handler = None
         self._waiting_inputs = None
         self.clock.resume(self._context.scheduler.now_us)
         self.incarnation += 1
+        for connection in self._connections:
+            connection.process_ended()
+        self._connections = []
         self._trace_state()
 
     # --- recording --------------------------------------------------------------------------

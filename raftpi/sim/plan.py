@@ -7,6 +7,7 @@ options for them.
 from dataclasses import dataclass, replace
 
 from raftpi.errors import UsageError
+from raftpi.kv.history import HISTORY_COUNT
 from raftpi.kv.validation import MachineSettings
 from raftpi.raft.configuration import PROFILES, Timing
 from raftpi.raft.state import Limits
@@ -69,7 +70,8 @@ class SimulationPlan:
     in either direction. `spares` is the number of boards that are no members at first. `sync_us`
     has at least one value for each board. `combination_count` is the number of faults that are
     planned for rare states. `disabled` are the kinds of faults that the user has excluded. With
-    `coordination`, the clients use watches, leases, locks and transactions.
+    `coordination`, the clients use watches, leases, locks and transactions. `data_limit_bytes` and
+    `history_count`: see `SimulationContext`.
     """
 
     seed: int
@@ -94,6 +96,8 @@ class SimulationPlan:
     combination_count: int
     disabled: tuple[str, ...] = ()
     coordination: CoordinationWorkload | None = None
+    data_limit_bytes: int = 0
+    history_count: int | None = None
 
     @property
     def time_scale(self) -> float:
@@ -157,6 +161,10 @@ class SimulationPlan:
         ]
         if self.coordination is not None:
             lines.append(self.coordination.line())
+            lines.append(
+                f"limits: {self.data_limit_bytes or 'no limit of'} bytes of data, "
+                f"{self.history_count or HISTORY_COUNT} changes in the history"
+            )
         return lines
 
 
@@ -205,15 +213,18 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
     return replace(
         plan,
         workload=replace(plan.workload, clients=rng.between(2, 4)),
-        faults_us=int(ttl_us * (1.5 + 3 * rng.random())),
+        faults_us=int(ttl_us * (1 + 1.5 * rng.random())),
         rates=tuple((kind, rate * calm) for kind, rate in plan.rates),
         combination_count=min(plan.combination_count, rng.pick((0, 0, 2))),
         drift_ppm=rng.pick((0, MAX_DRIFT_PPM, MAX_DRIFT_PPM)),
+        data_limit_bytes=rng.pick((0, 10_000, 20_000)),
+        history_count=rng.pick((None, 1, 4, 30)),
         coordination=CoordinationWorkload(
             writers=rng.between(1, 2),
             watchers=rng.between(1, 3),
             locks=rng.pick((1, 1, 2)),
             keys=rng.pick((3, 12)),
+            value_bytes=rng.pick((8, 2_000, 2_000)),
             ttl_us=ttl_us,
             hold_us=int(ttl_us * rng.pick((0.05, 0.5, 2.0))),
             think_us=int(ttl_us * rng.pick((0.05, 0.1, 0.5))),
@@ -251,7 +262,7 @@ def _workload(rng: SeededRandom, time_scale: float) -> Workload:
         keys=rng.pick((10, 10, 20)),
         value_bytes=rng.pick((8, 8, 100, 3_000)),
         think_us=int(time_scale * rng.pick((10_000, 30_000, 100_000))),
-        retry_after_us=int(time_scale * rng.pick((50_000, 400_000))),
+        back_off_us=int(time_scale * rng.pick((50_000, 400_000))),
         timeout_us=int(time_scale * rng.pick((500_000, 3_000_000))),
         loss=rng.pick((0.0, 0.02)),
         renewal=rng.pick((0.0, 0.02, 0.2)),

@@ -130,6 +130,8 @@ class SimulationRun:
             priorities=dict(plan.priorities),
             snapshot_entry_count=plan.snapshot_entry_count,
             feature_level=FIRST_LEVEL if plan.coordination is None else FEATURE_LEVEL,
+            data_limit_bytes=plan.data_limit_bytes,
+            history_count=plan.history_count,
         )
         self.began_us = self.cluster.now_us
         self.cluster.scheduler.max_event_count = EVENT_LIMIT_COUNT
@@ -156,7 +158,7 @@ class SimulationRun:
         for node_id in self.cluster.boards:
             self.cluster.start(node_id)
         if self._coordination is not None:
-            self._coordination.start(self._rng)
+            self._coordination.start()
             self.clients = self._coordination.clients
         else:
             self.clients = [

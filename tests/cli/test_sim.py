@@ -41,7 +41,7 @@ def test_the_trace_depends_only_on_the_seed(
     assert capsys.readouterr().out == first
     assert str(tmp_path) not in first
     assert "0x" not in first
-    assert "client 1 asks pi" in first
+    assert "client 1 asks to" in first
     assert ": Heartbeat term=" in first
 
 

@@ -3,9 +3,8 @@
 from dataclasses import replace
 from typing import Any
 
-from raftpi.command import Get, Stamp, pack_command
+from raftpi.client.retries import RetryingCall, WriteCall
 from raftpi.kv import sessions, snapshot
-from raftpi.sim import client
 from tests.mutants.mutant import mutant
 
 
@@ -39,21 +38,23 @@ def sessions_not_in_snapshot() -> None:
     snapshot.StateRestorer._take_end = take_end  # type: ignore[method-assign]
 
 
-@mutant("L", "a forwarder retries an unknown outcome")
+@mutant("L", "a client sends a write again with a new stamp")
 def retried_as_new() -> None:
-    original = client.VirtualClient._retry
+    original = WriteCall.request
 
-    def move_on(self: Any, leader: int) -> None:
-        request = self._request
-        if request is not None and not isinstance(request, Get):
-            self._sequence += 1
-            stamp = Stamp(
-                session_id=self._session_id,
-                sequence=self._sequence,
-                first_pending=self._sequence,
-                began_index=self._began_index,
-            )
-            self._packed = pack_command(stamp, request)
-        original(self, leader)
+    def request(self: WriteCall, request_id: int) -> Any:
+        self._stamp = None
+        return original(self, request_id)
 
-    client.VirtualClient._retry = move_on  # type: ignore[method-assign]
+    WriteCall.request = request  # type: ignore[method-assign]
+
+
+@mutant("L", "a client reports that nothing was changed although its write was sent")
+def unknown_outcome_denied() -> None:
+    original = RetryingCall.give_up
+
+    def give_up(self: RetryingCall, when: str, why: str = "") -> None:
+        self._may_have_run = False
+        original(self, when, why)
+
+    RetryingCall.give_up = give_up  # type: ignore[method-assign]

@@ -4,13 +4,14 @@ Most of them were found in models of the rules before these were built, the othe
 users of other stores.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
-from raftpi.client import lease_rules
+from raftpi.client import lease_calls, lease_rules, watch_calls
+from raftpi.client.caller import Caller
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
 from raftpi.coordination import (
     ExpireLeases,
@@ -27,15 +28,16 @@ from raftpi.kv.leases import LeaseTable
 from raftpi.kv.sessions import EXPIRED, Sessions
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node import Node
+from raftpi.node.client_requests import ClientRequests
 from raftpi.node.leases import LeaseTimers, Renewal
 from raftpi.node.rounds import ConfirmedRounds
+from raftpi.node.watches import Watches
 from raftpi.raft.events import Propose
 from raftpi.raft.log import EntryKind
 from raftpi.raft.ready import Role
 from raftpi.sim import coordination_run
-from raftpi.sim.client_machine import ClientMachine
-from raftpi.sim.coordination_client import LockUser
 from raftpi.sim.virtual_time import DriftingClock
+from raftpi.transport.client_protocol import CommandRequest
 from tests.mutants import members
 from tests.mutants.mutant import lease_mutant
 
@@ -139,10 +141,7 @@ def expiry_forwarded() -> None:
 
 @lease_mutant("a client trusts its lease from the answers on, not from its requests")
 def trusted_from_answer() -> None:
-    confirmed, new_lease = LeaseTrust.renewal_confirmed, LockUser._new_lease
-
-    def new_lease_from_answer(self: LockUser, granted: Any, sent_us: int) -> LeaseTrust:
-        return new_lease(self, granted, self.machine.local_us())
+    confirmed = LeaseTrust.renewal_confirmed
 
     def renewal_confirmed(self: LeaseTrust, number: int, now_us: int) -> None:
         if number in self._sent_us:
@@ -150,7 +149,18 @@ def trusted_from_answer() -> None:
         confirmed(self, number, now_us)
 
     LeaseTrust.renewal_confirmed = renewal_confirmed  # type: ignore[method-assign]
-    LockUser._new_lease = new_lease_from_answer  # type: ignore[method-assign]
+    _trust_new_leases_from(lambda caller: caller.now_us())
+
+
+def _trust_new_leases_from(time_us: Callable[[Any], int]) -> None:
+    grant = lease_calls.grant
+
+    def grant_from_then(caller: Any, *arguments: Any) -> Any:
+        trust = yield from grant(caller, *arguments)
+        vars(trust).update(vars(LeaseTrust(trust.lease, trust.ttl_us, time_us(caller))))
+        return trust
+
+    lease_calls.grant = grant_from_then
 
 
 @lease_mutant("a client trusts its lease as if all clocks ran equally fast")
@@ -160,38 +170,42 @@ def drift_ignored() -> None:
 
 @lease_mutant("a client trusts a new lease from the last sending of the command on")
 def trusted_from_last_sending() -> None:
-    send, new_lease = ClientMachine.send, LockUser._new_lease
+    send = Caller.send
 
-    def send_and_note(self: Any, *arguments: Any, **options: Any) -> None:
-        self.sent_us = self.local_us()
-        send(self, *arguments, **options)
+    def send_and_note(self: Any, endpoint: str, request: Any, now_us: int) -> bool:
+        if isinstance(request, CommandRequest):
+            self.sent_us = now_us
+        return send(self, endpoint, request, now_us)
 
-    def new_lease_from_last(self: Any, granted: Any, sent_us: int) -> LeaseTrust:
-        return new_lease(self, granted, self.machine.sent_us)
-
-    ClientMachine.send = send_and_note  # type: ignore[method-assign]
-    LockUser._new_lease = new_lease_from_last  # type: ignore[method-assign]
+    Caller.send = send_and_note  # type: ignore[method-assign]
+    _trust_new_leases_from(lambda caller: caller.sent_us)
 
 
 @lease_mutant("a client takes the grant of a lock for a renewal")
 def grant_renews() -> None:
-    write_under = LockUser._write_under
+    acquire = lease_calls.acquire
 
-    def write_under_anew(self: LockUser, claim: LockClaim) -> Any:
-        lease = claim.lease
-        lease.trusted_until_us = self.machine.local_us() + lease.ttl_us * 9 // 10
-        return write_under(self, claim)
+    def acquire_anew(caller: Caller, *arguments: Any) -> Any:
+        claim = yield from acquire(caller, *arguments)
+        claim.lease.trusted_until_us = caller.now_us() + claim.lease.ttl_us * 9 // 10
+        return claim
 
-    LockUser._write_under = write_under_anew  # type: ignore[method-assign]
+    lease_calls.acquire = acquire_anew
 
 
 @lease_mutant("a client believes an old grant after it has released the lock")
 def old_grant_believed() -> None:
+    """Its watch does not begin at the request, so it sees the earlier grants to its lease."""
+
+    def watch_from_lease(**options: Any) -> watch_calls.WatchState:
+        return watch_calls.WatchState(**options | {"after": options["lease"]})
+
     def accept(self: LockClaim, token: int) -> None:
         if self.is_waiting and token:
             self.is_waiting, self.token = False, token
 
     LockClaim._accept = accept  # type: ignore[method-assign]
+    lease_calls.WatchState = watch_from_lease  # type: ignore[misc, assignment]
 
 
 @lease_mutant("a client releases a lock before it stops to believe that it holds it")
@@ -319,3 +333,29 @@ def gap_not_reported() -> None:
         return original(self, replace(watch, after=after), applied_index)
 
     History.changes_since = changes_since  # type: ignore[method-assign]
+
+
+@lease_mutant("a waiting watch is not reset when one step applies more than the history holds")
+def overflow_not_reported() -> None:
+    def wake_for_known_names(self: Watches, machine: Any, *arguments: Any) -> None:
+        history = machine._history
+        history._taken_revision = max(history._taken_revision, history.begin)
+        applied(self, machine, *arguments)
+
+    applied = Watches.commands_applied
+    Watches.commands_applied = wake_for_known_names  # type: ignore[method-assign]
+
+
+# --- the limit on the data ------------------------------------------------------------------------
+
+
+@lease_mutant("what a new leader has booked as growth is only released by a later command")
+def growth_stays_booked() -> None:
+    apply, release = ClientRequests.apply, ClientRequests.release_growth
+
+    def apply_and_release(self: ClientRequests, machine: Any, entries: Any) -> None:
+        apply(self, machine, entries)
+        release(self, entries[-1].index)
+
+    ClientRequests.apply = apply_and_release  # type: ignore[method-assign]
+    ClientRequests.release_growth = lambda self, index: None  # type: ignore[method-assign]

@@ -23,31 +23,35 @@ def test_a_client_finds_the_leader_and_does_all_kinds_of_operations() -> None:
     assert check(history).verdict is SearchResult.LINEARIZABLE
 
 
-def test_a_client_repeats_lost_requests() -> None:
-    cluster, client, history = start_client(
-        Workload(think_us=5_000, retry_after_us=30_000, loss=0.3)
-    )
+def test_a_client_repeats_requests_whose_connection_breaks() -> None:
+    cluster, client, history = start_client(Workload(think_us=5_000, loss=0.1))
     cluster.run_for_us(5_000_000)
     assert client.answered_count > 50
+    client.give_up()
     assert check(history).verdict is SearchResult.LINEARIZABLE
 
 
-def test_a_reply_to_an_earlier_attempt_counts() -> None:
-    cluster, client, _ = start_client(Workload(think_us=5_000, retry_after_us=1_500))
-    for board in cluster.boards.values():
-        board.device.sync_us = 5_000
-    cluster.run_for_us(3_000_000)
-    assert client.answered_count > 50
-
-
-def test_a_write_that_is_given_up_has_an_unknown_outcome_and_a_read_is_not_recorded() -> None:
-    cluster, client, history = start_client(Workload(think_us=5_000, timeout_us=200_000))
+def test_a_write_without_an_answer_has_an_unknown_outcome_and_a_read_is_not_recorded() -> None:
+    workload = Workload(think_us=5_000, timeout_us=20_000, back_off_us=0, renewal=0)
+    cluster, client, history = start_client(workload)
+    cluster.run_for_us(200_000)
     for node_id in cluster.boards:
         cluster.crash(node_id)
-    cluster.run_for_us(5_000_000)
-    assert client.answered_count == 0
-    assert history
-    assert all(o.output is None and o.kind is not OperationKind.GET for o in history)
+    cluster.run_for_us(1_000)
+    answered_count = client.answered_count
+    cluster.run_for_us(1_000_000)
+    unknown = history[answered_count:]
+    assert client.answered_count == answered_count
+    assert unknown
+    assert all(o.output is None and o.kind is not OperationKind.GET for o in unknown)
+
+
+def test_a_write_that_was_never_sent_is_not_recorded() -> None:
+    cluster, _, history = start_client(Workload(think_us=5_000, timeout_us=20_000, back_off_us=0))
+    for node_id in cluster.boards:
+        cluster.crash(node_id)
+    cluster.run_for_us(3_000_000)
+    assert history == []
 
 
 def test_a_client_that_is_not_busy_begins_no_operation() -> None:

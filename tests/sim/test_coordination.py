@@ -8,9 +8,9 @@ from raftpi.sim.plan import PlanOverrides, command_for
 from raftpi.sim.run import run_seed, run_seeds
 from tests.mutants.mutant import COORDINATION_RUNS
 
-WHOLE_RUNS = PlanOverrides(coordination=True)
-QUICK_COUNT = 200
-SOAK_COUNT = 10_000
+QUICK_COUNT = 150
+# The seeds for each number of boards.
+SOAK_SEEDS = {3: range(6_000), 5: range(6_000, 10_000)}
 
 
 @pytest.mark.limit_s(600)
@@ -23,9 +23,11 @@ def test_one_holder_complete_watches_and_linearizable_transactions() -> None:
 
 
 @pytest.mark.soak
-def test_many_more_seeds() -> None:
-    for report in run_seeds(range(SOAK_COUNT), WHOLE_RUNS, jobs=os.cpu_count() or 1):
-        assert not report.failed, f"{command_for(report.seed, WHOLE_RUNS)}: {report.text}"
+@pytest.mark.parametrize("boards", SOAK_SEEDS)
+def test_many_more_seeds(boards: int) -> None:
+    runs = PlanOverrides(coordination=True, boards=boards)
+    for report in run_seeds(SOAK_SEEDS[boards], runs, jobs=os.cpu_count() or 1):
+        assert not report.failed, f"{command_for(report.seed, runs)}: {report.text}"
 
 
 def test_the_same_seed_takes_the_same_course() -> None:

@@ -12,16 +12,18 @@ from raftpi.sim.node_driver import CodeUnderTest
 from raftpi.sim.plan import KINDS, PlanOverrides, command_for
 from raftpi.sim.run import RunReport, run_seed, run_seeds, shrink
 from raftpi.sim.trace import Verbosity
+from tests.mutants.mutant import COORDINATION_RUNS
 from tests.sim.broken import FALLEN, HASTY, UNSYNCED
 from tests.wheel.interpreters import find_interpreters
 
 ROOT = Path(__file__).parents[2]
 SEEDS = (3, 7, 10)
 SHORT = PlanOverrides(clients=2, faults_us=1_000_000)
+RUNS = [(seed, SHORT) for seed in SEEDS] + [(seed, COORDINATION_RUNS) for seed in (0, 8)]
 PROGRAM = (
     "from raftpi.sim.plan import PlanOverrides\n"
     "from raftpi.sim.run import run_seed\n"
-    f"print(*[run_seed(seed, {SHORT}).digest for seed in {SEEDS}])\n"
+    f"print(*[run_seed(*run).digest for run in {RUNS}])\n"
 )
 
 
@@ -44,13 +46,13 @@ def first_failure(parts: CodeUnderTest, seeds: range) -> RunReport:
 
 
 def test_the_same_seed_takes_the_same_course_whatever_the_hash_seed() -> None:
-    here = " ".join(run_seed(seed, SHORT).digest for seed in SEEDS)
+    here = " ".join(run_seed(*run).digest for run in RUNS)
     assert digests_by(sys.executable, "0") == here
     assert digests_by(sys.executable, "12345") == here
 
 
 def test_every_supported_python_takes_the_same_course() -> None:
-    here = " ".join(run_seed(seed, SHORT).digest for seed in SEEDS)
+    here = " ".join(run_seed(*run).digest for run in RUNS)
     for name, python in sorted(find_interpreters().items()):
         # msgpack's pure Python code is used if its extension is built for another version.
         packages = str(Path(msgpack.__file__).parents[1])
