@@ -21,7 +21,6 @@ from raftpi.coordination import (
 )
 from raftpi.errors import LeaseLost
 from raftpi.json_documents import (
-    MAX_TTL_S,
     check_fields,
     lock_document,
     parse_data,
@@ -32,13 +31,11 @@ from raftpi.json_documents import (
 from raftpi.web.endpoint import (
     COUNT,
     LEASE,
-    NUMBER,
     REVISION,
     TEXT,
     ApiOperation,
     JsonResponse,
     Problem,
-    Schema,
     calls_cluster,
     gateway_of,
     json_object,
@@ -50,6 +47,7 @@ from raftpi.web.endpoint import (
     read_result,
     require_admin,
 )
+from raftpi.web.expiry import LEASE_PARAMETER, TTL_PARAMETERS, TTL_S, with_expiry
 from raftpi.web.json_commands import allow_null, data_schema
 from raftpi.web.kv_api import (
     CHANGED,
@@ -68,7 +66,7 @@ from raftpi.web.kv_api import (
 @calls_cluster
 async def transaction(request: Request) -> Response:
     """Run several operations if all conditions hold, or else none."""
-    command = parse_transaction(await json_object(request))
+    command = parse_transaction(with_expiry(request, await json_object(request)))
     result = await run_command(request, command)
     if isinstance(result, ConditionFailed):
         raise Problem(412, f"conditions[{result.position}] does not hold", "failed")
@@ -82,7 +80,7 @@ async def transaction(request: Request) -> Response:
 @calls_cluster
 async def grant(request: Request) -> Response:
     """Grant a lease."""
-    ttl_ms = parse_ttl_ms((await json_object(request)).get("ttl_s"))
+    ttl_ms = parse_ttl_ms(with_expiry(request, await json_object(request)).get("ttl_s"))
     result = await run_command(request, Transaction(ttl_ms=ttl_ms))
     assert isinstance(result, Changed)
     return JsonResponse(changed_document(result))
@@ -141,7 +139,7 @@ async def lock(request: Request) -> Response:
     """Request a lock for a lease."""
     document = await json_object(request)
     check_fields(document, "lease", "value", "value_base64")
-    lease = parse_lease(document)
+    lease = parse_lease(with_expiry(request, document))
     has_value = "value" in document or "value_base64" in document
     value = parse_data(document, "value") if has_value else b""
     result = await run_command(request, Lock(name=key_of(request), lease=lease, value=value))
@@ -176,14 +174,13 @@ _OPERATIONS = [
     data_schema(["key"], op={"const": "del"}),
     data_schema(["prefix"], op={"const": "del"}),
 ]
-_TTL: Schema = {**NUMBER, "exclusiveMinimum": 0, "maximum": MAX_TTL_S}
 _TRANSACTION = {
     **object_schema(
         {
             "conditions": {**list_of({"anyOf": _CONDITIONS}), "maxItems": TRANSACTION_COUNT},
             "operations": {**list_of({"anyOf": _OPERATIONS}), "maxItems": TRANSACTION_COUNT},
             "lease": LEASE,
-            "ttl_s": _TTL,
+            "ttl_s": TTL_S,
         }
     ),
     "additionalProperties": False,
@@ -207,6 +204,7 @@ ENDPOINTS = (
         path="/v1/transaction",
         handler=transaction,
         summary="Run several operations at once if all conditions hold, or else none",
+        parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
         response=CHANGED,
         errors=(400, 404, 412, 504),
@@ -216,7 +214,8 @@ ENDPOINTS = (
         path="/v1/leases",
         handler=grant,
         summary="Grant a lease, which ends if it is not renewed within its time to live",
-        body=object_schema(ttl_s=_TTL),
+        parameters=TTL_PARAMETERS,
+        body=object_schema({"ttl_s": TTL_S}),
         response=CHANGED,
         errors=(400, 504),
     ),
@@ -258,7 +257,8 @@ ENDPOINTS = (
         path="/v1/locks/{name}",
         handler=lock,
         summary="Request a lock for a lease, which waits for it if the answer has no `token`",
-        body=data_schema(["value"], ["value"], lease=LEASE),
+        parameters=(LEASE_PARAMETER,),
+        body={**data_schema(["value"], ["value"], lease=LEASE), "required": []},
         response=_REQUESTED,
         errors=(400, 404, 504),
     ),

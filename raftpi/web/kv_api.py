@@ -37,7 +37,7 @@ from raftpi.json_documents import (
     entry_document,
     json_text,
     parse_duration_s,
-    parse_ttl_ms,
+    parse_transaction,
 )
 from raftpi.web.endpoint import (
     ANY,
@@ -62,6 +62,7 @@ from raftpi.web.endpoint import (
     read_result,
     require_admin,
 )
+from raftpi.web.expiry import DURATION, LEASE_PARAMETER, TTL_PARAMETERS, with_expiry
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
 from raftpi.web.tracing import note_write
 from raftpi.web.watches import SharedWatches, WatchStream, while_connected
@@ -113,8 +114,10 @@ class Precondition:
             revision = committed.result.revision
         raise Problem(503, "other clients change this key all the time", "failed")
 
-    async def write_with_ttl(self, request: Request, operation: Put, ttl_ms: int) -> Document:
-        """Do the same as `write` for a key that expires, and return the outcome."""
+    async def write_with_expiry(
+        self, request: Request, operation: Put, expiry: Transaction
+    ) -> Document:
+        """Do the same as `write` with the time to live or lease of `expiry`. Return the outcome."""
         client = gateway_of(request).client
         conditions: tuple[RevisionIs, ...] = ()
         for _ in range(ATTEMPT_COUNT):
@@ -123,7 +126,7 @@ class Precondition:
                 revision = found[0].revision if found else 0
                 self._check(revision)
                 conditions = (RevisionIs(key=operation.key, revision=revision),)
-            command = Transaction(conditions=conditions, operations=(operation,), ttl_ms=ttl_ms)
+            command = replace(expiry, conditions=conditions, operations=(operation,))
             result = await run_command(request, command)
             if isinstance(result, Changed):
                 return changed_document(result)
@@ -179,6 +182,9 @@ async def submit(request: Request) -> Response:
     if isinstance(command, Get | ListKeys):
         return JsonResponse(await _read(client, command))
     require_admin(request)
+    if not isinstance(command, Delete) and with_expiry(request, {}):
+        detail = "for a key that expires, use PUT /v1/kv/{key} or POST /v1/transaction"
+        raise Problem(400, detail, "failed")
     committed = await client.submit(command)
     note_write(committed.index, committed.voter_count)
     outcome = _outcome(committed)
@@ -238,13 +244,13 @@ async def _get(request: Request) -> Response:
 
 @calls_cluster
 async def put(request: Request) -> Response:
-    """Set a key to the body of the request. With `ttl` in the query, it expires."""
+    """Set a key to the body of the request. The query may let it expire."""
     operation = Put(key=key_of(request), value=await body_of(request))
-    ttl = request.query_params.get("ttl")
-    if ttl is None:
+    expiry = with_expiry(request, {})
+    if not expiry:
         return await _write(request, operation)
-    ttl_ms = parse_ttl_ms(parse_duration_s(ttl))
-    outcome = await Precondition(request).write_with_ttl(request, operation, ttl_ms)
+    precondition = Precondition(request)
+    outcome = await precondition.write_with_expiry(request, operation, parse_transaction(expiry))
     return JsonResponse(outcome, headers={"ETag": f'"{outcome["revision"]}"'})
 
 
@@ -273,9 +279,10 @@ async def watch(request: Request) -> Response:
     """Stream the changes of all keys with a prefix."""
     # A browser that connects again sends the header, and the same query as before.
     last_id = request.headers.get("last-event-id", "")
-    after = (
-        int(last_id) if re.fullmatch("[0-9]{1,18}", last_id) else number_in_query(request, "after")
-    )
+    if re.fullmatch("[0-9]+", last_id):
+        after: int | None = int(last_id) if len(last_id) < 19 else 0  # no revision is so high
+    else:
+        after = number_in_query(request, "after")
     watches: SharedWatches = request.app.state.watches
     if after is None:
         after = await read_result(watches.current_revision())
@@ -353,7 +360,6 @@ def _outcome(committed: Committed) -> Document:
     }
 
 
-_DURATION: Schema = {"type": "string", "pattern": "^[1-9][0-9]{0,2}(ms|s|m|h)$"}
 _COMMITTED = object_schema(
     {"detail": {"type": "string", "description": "why nothing was changed"}},
     outcome={"const": "committed"},
@@ -383,12 +389,13 @@ WAITING: tuple[Schema, ...] = (
         "in": "query",
         "name": "after",
         "schema": REVISION,
-        "description": "answer only after a change behind this revision; 0: at once",
+        "description": "answer only after a change behind this revision; "
+        "0, or one that the cluster has not reached: at once",
     },
     {
         "in": "query",
         "name": "wait",
-        "schema": _DURATION,
+        "schema": DURATION,
         "description": f"how long to wait, at most {MAX_WAIT_S}s; then the status is 304",
     },
 )
@@ -457,19 +464,11 @@ ENDPOINTS = (
         path="/v1/kv/{key}",
         handler=put,
         summary="Set the value of a key to the body of the request",
-        parameters=(
-            *_CONDITIONS,
-            {
-                "in": "query",
-                "name": "ttl",
-                "schema": _DURATION,
-                "description": "delete the key if it is not set again within this time",
-            },
-        ),
+        parameters=(*_CONDITIONS, *TTL_PARAMETERS, LEASE_PARAMETER),
         body={},
         response={"anyOf": [_COMMITTED, CHANGED]},
         headers=_ETAG,
-        errors=(400, 412, 504),
+        errors=(400, 404, 412, 504),
     ),
     ApiOperation(
         method="DELETE",

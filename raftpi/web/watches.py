@@ -54,7 +54,7 @@ class Changes:
 
     @cached_property
     def text(self) -> bytes:
-        """The server-sent events, or a comment if there are none."""
+        """The server-sent events. The last one has the id `revision`."""
         events = [
             server_sent_event(
                 "reset" if event.is_reset else "change",
@@ -67,8 +67,7 @@ class Changes:
             for event in self.events
         ]
         if not self.events or self.events[-1].revision < self.revision:
-            # An id without data moves on the place where a browser continues after an interruption.
-            events.append(f":\nid: {self.revision}\n\n".encode())
+            events.append(_position_event(self.revision))
         return b"".join(events)
 
 
@@ -77,6 +76,15 @@ def server_sent_event(name: str, document: Document, revision: int = 0) -> bytes
     data = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
     line = f"id: {revision}\n" if revision else ""
     return f"{line}event: {name}\ndata: {data}\n\n".encode()
+
+
+def _position_event(revision: int) -> bytes:
+    """Return the event that only tells a browser where to continue after an interruption.
+
+    It needs data: Firefox and Safari ignore the id of an event without any. For programs that read
+    all data lines, it looks like a revision without changes.
+    """
+    return server_sent_event("position", {"revision": revision, "changes": []}, revision)
 
 
 class _SharedWatch:
@@ -178,11 +186,12 @@ class SharedWatches:
         state.events.clear()
         if self._watches.get(watch.wanted) is watch:
             del self._watches[watch.wanted]
-        watch.wanted = replace(watch.wanted, after=state.position())
+        if not state.needs_state:  # otherwise the changes up to its position are still missing
+            watch.wanted = replace(watch.wanted, after=state.position())
         self._watches.setdefault(watch.wanted, watch)
         return Changes(
             tuple(one for one in events if one.changes or one.locks or one.is_reset),
-            state.position(),
+            watch.wanted.after,
             state.is_stale,
         )
 
@@ -193,9 +202,9 @@ class SharedWatches:
     ) -> tuple[KeyChange | LockState | None, int]:
         """Wait for a change of one key or lock, and return it as it is then, and a revision.
 
-        After 0, return it at once. A missing one has the value None or the token 0. If there is no
-        change in `wait_s`, return None. The next call can continue after the revision. Raises
-        Unavailable if the cluster has no majority.
+        After 0, or a revision that the cluster has not reached, return it at once. A missing one
+        has the value None or the token 0. If there is no change in `wait_s`, return None. The next
+        call can continue after the revision. Raises Unavailable if the cluster has no majority.
         """
         after = wanted.after
         try:
@@ -205,7 +214,9 @@ class SharedWatches:
                     if changes.is_stale:
                         raise Unavailable("the cluster has no majority, so its state is not known")
                     found = [one for event in changes.events for one in _items(event, wanted)]
-                    if found and found[-1].revision > after:
+                    # A revision of another cluster says nothing about what the client knows.
+                    is_foreign = any(event.revision < after for event in changes.events)
+                    if found and (is_foreign or found[-1].revision > after):
                         return found[-1], changes.revision
                     wanted = replace(wanted, after=changes.revision)
         except TimeoutError:
@@ -216,7 +227,7 @@ class SharedWatches:
         is_stale = False
         yield f"retry: {RETRY_MS}\n".encode()
         if wanted.after:
-            yield f"id: {wanted.after}\n\n".encode()
+            yield _position_event(wanted.after)
         while True:
             try:
                 changes = await self.next_changes(wanted, is_stale=is_stale)
@@ -229,7 +240,7 @@ class SharedWatches:
             if changes.is_stale != is_stale:
                 is_stale = changes.is_stale
                 yield server_sent_event("stale", {"stale": is_stale})
-            yield changes.text
+            yield changes.text if changes.events or changes.revision != wanted.after else b":\n\n"
             wanted = replace(wanted, after=changes.revision)
 
 

@@ -172,7 +172,8 @@ class FakeClient:
         locks = state.kind == WATCH_LOCKS
         watch = Watch(locks=locks, prefix=state.prefix, exact=state.exact, after=state.position())
         watched = None if state.needs_state else self.machine.changes_since(watch)
-        if state.needs_state or (watched is not None and watched.is_reset):
+        is_foreign = state.position() > self.index
+        if state.needs_state or is_foreign or (watched is not None and watched.is_reset):
             read = StateRead(
                 locks=locks, prefix=state.prefix, exact=state.exact, after_name=b"", revision=0
             )

@@ -79,10 +79,57 @@ def test_a_time_to_live_with_conditions(http: TestClient) -> None:
     assert http.put("/v1/kv/leader?ttl=5s", content=b"pi1", headers=mine).status_code == 200
 
 
-@pytest.mark.parametrize("query", ["ttl=", "ttl=0s", "ttl=soon"])
-def test_a_wrong_time_to_live_is_refused(http: TestClient, query: str) -> None:
-    refused = http.put(f"/v1/kv/k?{query}", content=b"v")
-    assert (refused.status_code, refused.json()["outcome"]) == (400, "failed")
+SET_K = {"operations": [{"op": "set", "key": "k", "value": "v"}]}
+WRITES = pytest.mark.parametrize(
+    ("method", "path"), [("PUT", "/v1/kv/k"), ("POST", "/v1/transaction")]
+)
+
+
+@WRITES
+@pytest.mark.parametrize("query", ["ttl_s=2.5", "ttl_s=25e-1", "ttl=2500ms", "ttl=2.5s&ttl_s=2.5"])
+def test_the_query_gives_a_time_to_live(cluster, http, method, path, query):
+    written = http.request(method, f"{path}?{query}", json=SET_K).json()
+    assert written["ttl_s"] == 2.5
+    cluster.client.run(EndLease(lease=written["lease"]))
+    assert http.get("/v1/kv/k").status_code == 404
+
+
+@WRITES
+def test_the_query_gives_a_lease(cluster, http, method, path):
+    lease = http.post("/v1/leases?ttl_s=10").json()["lease"]
+    assert http.request(method, f"{path}?lease={lease}", json=SET_K).status_code == 200
+    assert http.post(f"/v1/locks/door?lease={lease}").json()["token"]
+    cluster.client.run(EndLease(lease=lease))
+    assert http.request(method, f"{path}?lease={lease}", json=SET_K).status_code == 404
+    assert http.get("/v1/kv/k").status_code == 404
+
+
+@WRITES
+def test_a_wrong_time_to_live_or_lease_is_refused(http, method, path):
+    assert http.post("/v1/leases", json={"ttl_s": 10}).json()["lease"] == 11
+    for query in (
+        *(
+            f"{name}={text}"
+            for name in ("ttl", "ttl_s", "lease")
+            for text in ("", "0", "0s", "-1", "soon", "NaN", "inf", "1e999", "9" * 5000)
+        ),
+        *("lease=1.5", "ttl=5s&ttl_s=6", "ttl=5s&lease=11", "ttl_s=5&lease=11"),
+        *("ttl_ms=5000", "TTL=5s", "expire=5"),
+    ):
+        refused = http.request(method, f"{path}?{query}", json=SET_K)
+        assert (refused.status_code, refused.json()["outcome"]) == (400, "failed"), query
+    assert http.get("/v1/kv/k").status_code == 404
+    assert http.request(method, f"{path}?nocache=1", json=SET_K).status_code == 200
+
+
+def test_the_query_must_not_contradict_the_body(http):
+    assert http.post("/v1/leases?ttl_s=5", json={"ttl_s": 10}).status_code == 400
+    assert http.post("/v1/leases?ttl=10s", json={"ttl_s": 10}).status_code == 200
+
+
+def test_a_text_command_does_not_pretend_that_its_key_expires(http):
+    assert http.post("/client/submit?ttl_s=5", json={"command": "SET k v"}).status_code == 400
+    assert http.get("/v1/kv/k").status_code == 404
 
 
 def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestClient) -> None:

@@ -41,17 +41,21 @@ class Caller:
         self._disconnected.set()
 
     def take(self) -> list[tuple[str, Any]]:
-        """Return the events since the last call, as name and data."""
+        """Return the events since the last call, as name and data, except for `position`."""
         body, self.body = self.body, b""
         events = [
             dict(line.split(": ", 1) for line in block.splitlines() if ": " in line)
             for block in body.decode().split("\n\n")
         ]
-        return [(one["event"], json.loads(one["data"])) for one in events if "event" in one]
+        assert all("data" in one for one in events if "id" in one)
+        named = [(one["event"], json.loads(one["data"])) for one in events if "event" in one]
+        return [one for one in named if one[0] != "position"]
 
     def last_id(self) -> str:
         """Return the id that a browser would send when it connects again."""
-        return self.body.decode().rpartition("id: ")[2].split()[0]
+        # Firefox and Safari ignore the id of an event without data.
+        events = [block for block in self.body.decode().split("\n\n") if "data: " in block]
+        return "\n".join(events).rpartition("id: ")[2].split()[0]
 
     async def _receive(self) -> Message:
         await self._disconnected.wait()
@@ -138,7 +142,58 @@ def test_a_key_that_did_not_change_is_not_returned_after_a_reset(cluster: FakeCl
     run(cluster, scenario)
 
 
+def test_a_long_poll_after_a_revision_of_another_cluster_is_answered_at_once(cluster, http):
+    cluster.client.write(Put(key=b"mode", value=b"eco"))
+    for path, status in (("kv/mode", 200), ("kv/absent", 404), ("locks/door", 200)):
+        answer = http.get(f"/v1/{path}?after=500&wait=1s")
+        assert (answer.status_code, answer.headers["raftpi-revision"]) == (status, "11")
+
+
 # --- event streams ---
+
+
+@pytest.mark.parametrize(
+    ("query", "last_id"), [("?after=500", ""), ("?after=5", "500"), ("", "9" * 30)]
+)
+def test_a_stream_after_a_revision_of_another_cluster_has_a_reset(cluster, query, last_id):
+    async def scenario(app, client):
+        client.write(Put(key=b"a", value=b"1"))
+        stream = Caller(app, f"/v1/watch{query}", Last_Event_ID=last_id)
+        await settle()
+        assert stream.last_id() == "11"
+        state = [{"key": "a", "value": "1", "revision": 11}]
+        assert stream.take() == [("reset", {"revision": 11, "changes": state})]
+
+    run(cluster, scenario)
+
+
+def test_a_quiet_stream_tells_its_position_only_when_it_has_moved(cluster, monkeypatch):
+    monkeypatch.setattr(watches, "WAIT_S", 0.01)
+
+    async def scenario(app, client):
+        stream = Caller(app, "/v1/watch?prefix=a&after=10")
+        client.write(Put(key=b"other", value=b""))
+        while not stream.body.endswith(b"\n:\n\n"):
+            await asyncio.sleep(0.001)
+        assert stream.body.decode().rstrip(":\n") == (
+            'retry: 1000\nid: 10\nevent: position\ndata: {"revision":10,"changes":[]}\n\n'
+            'id: 11\nevent: position\ndata: {"revision":11,"changes":[]}'
+        )
+
+    run(cluster, scenario)
+
+
+def test_the_position_does_not_move_before_the_state_was_sent(cluster):
+    """Otherwise a browser that connects again would continue behind a state that it never got."""
+
+    async def scenario(app, client):
+        client.is_stale = True
+        client.write(Put(key=b"a", value=b"1"))
+        stream = Caller(app, "/v1/watch?after=0")
+        await settle()
+        assert stream.body.index(b"event: reset") < stream.body.index(b'data: {"revision')
+
+    run(cluster, scenario)
 
 
 def test_a_stream_has_one_event_for_each_revision(cluster: FakeCluster) -> None:

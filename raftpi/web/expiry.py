@@ -1,0 +1,56 @@
+"""The time to live or the lease of a write, given in the query: `ttl`, `ttl_s` or `lease`.
+
+Other names in a query are ignored. A few likely mistakes are refused, because the client would
+believe that its key expires.
+"""
+
+import re
+from collections.abc import Mapping
+
+from starlette.requests import Request
+
+from raftpi.json_documents import MAX_TTL_S, parse_duration_s
+from raftpi.web.endpoint import LEASE, NUMBER, Problem, Schema, number_in_query
+
+WRONG_NAMES = ("ttl_ms", "TTL", "expire")
+
+DURATION: Schema = {"type": "string", "pattern": "^[1-9][0-9]{0,2}(ms|s|m|h)$"}
+TTL_S: Schema = {**NUMBER, "exclusiveMinimum": 0, "maximum": MAX_TTL_S}
+TTL_PARAMETERS: tuple[Schema, ...] = (
+    {"in": "query", "name": "ttl", "schema": DURATION, "description": "time to live, with a unit"},
+    {"in": "query", "name": "ttl_s", "schema": TTL_S, "description": "the same in seconds"},
+)
+LEASE_PARAMETER: Schema = {
+    "in": "query",
+    "name": "lease",
+    "schema": LEASE,
+    "description": "what is written or requested ends with this lease; not with a time to live",
+}
+
+
+def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, object]:
+    """Return a JSON body with the fields `ttl_s` and `lease` that the query gives.
+
+    Raises Problem or UsageError for a wrong name, a wrong number, or two values that differ.
+    """
+    query = request.query_params
+    for name in WRONG_NAMES:
+        if name in query:
+            detail = f"there is no parameter `{name}`; write ttl=10s, ttl_s=10 or lease=17"
+            raise Problem(400, detail, "failed")
+    given: list[tuple[str, object]] = [
+        ("ttl_s", _seconds(query[name])) for name in ("ttl", "ttl_s") if name in query
+    ]
+    if "lease" in query:
+        given.append(("lease", number_in_query(request, "lease")))
+    fields = dict(document)
+    for name, value in given:
+        if fields.setdefault(name, value) != value:
+            raise Problem(400, f"`{name}` is given twice, with different values", "failed")
+    return fields
+
+
+def _seconds(text: str) -> float:
+    """Return a number as programs print it, such as 1e-05, or a duration. Raises UsageError."""
+    is_number = re.fullmatch(r"[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?", text)
+    return float(text) if is_number else parse_duration_s(text)
