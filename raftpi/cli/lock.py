@@ -1,16 +1,14 @@
 """The commands `lock` and `locks`."""
 
 import os
-import signal
 import socket
-import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from types import FrameType
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import connect
-from raftpi.cli.guarded_program import Guard, run
+from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import columns, print_json, print_line, print_note, shown
 from raftpi.errors import LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
 
@@ -25,7 +23,6 @@ if TYPE_CHECKING:
 RESERVE_PERCENT, STOP_PERCENT = 5, 20
 # As `env` and shells do.
 CANNOT_RUN, NOT_FOUND = 126, 127
-SIGNAL_BASE = 128
 
 HEAD = ("NAME", "HELD BY", "TOKEN", "WAITING")
 
@@ -36,16 +33,20 @@ def lock(arguments: "Namespace") -> int:
 
     if not arguments.name:
         raise UsageError("NAME must not be empty")
-    if which(arguments.program[0]) is None:
-        print_note(f"there is no program {arguments.program[0]}")
+    program = arguments.program[0]
+    if which(program) is None:
+        if which(program, os.F_OK) or ("/" in program and Path(program).is_dir()):
+            print_note(f"cannot run {program}: Permission denied")
+            return CANNOT_RUN
+        print_note(f"there is no program {program}")
         return NOT_FOUND
-    with Guard() as guard, _ended_by_signals():
-        try:
-            with connect(arguments) as client:
-                code = _run_with_lock(client, arguments, guard)
-        except Ended as ended:
-            code = -ended.number
-    return _end_like(code) if code < 0 else code
+    try:
+        # A signal while we wait makes us leave the queue for the lock.
+        with Guard() as guard, ended_by_signals(), connect(arguments) as client:
+            code = _run_with_lock(client, arguments, guard)
+    except Ended as ended:
+        code = -ended.number
+    return end_by_signal(-code) if code < 0 else code
 
 
 def _run_with_lock(client: "Client", arguments: "Namespace", guard: Guard) -> int:
@@ -106,61 +107,21 @@ def _run_program(held: "Lock", program: list[str], guard: Guard) -> int:
     ttl_us = int(held.ttl_s * 1_000_000)
     reserve_us = ttl_us * RESERVE_PERCENT // 100
     try:
-        code, had_to_end = run(
+        code, have_ended = guard.run_while(
             program,
             {**os.environ, "RAFTPI_LOCK_TOKEN": str(held.token)},
-            guard,
             left_us=lambda: max(0, int(held.left_s * 1_000_000) - reserve_us),
             stop_us=ttl_us * STOP_PERCENT // 100,
         )
     except OSError as error:
         print_note(f"cannot run {program[0]}: {error.strerror}")
         return CANNOT_RUN
+    if not have_ended:
+        print_note("a process has not ended: it runs as another user, or waits for a disk")
     if code is None:
-        print_note("the program has not ended: it runs as another user, or waits for a disk")
-    if had_to_end:
         name = shown(held.name)
         raise LockLost(f"the lock {name} was not renewed in time, so the program was ended")
-    return code or 0
-
-
-class Ended(KeyboardInterrupt):
-    """A signal has told us to end while we waited for the lock."""
-
-    def __init__(self, number: int) -> None:
-        super().__init__()
-        self.number = number
-
-
-@contextmanager
-def _ended_by_signals() -> Iterator[None]:
-    """Raise Ended on SIGTERM or SIGHUP, so that we leave the queue for the lock."""
-
-    def end(number: int, frame: FrameType | None) -> None:
-        raise Ended(number)
-
-    earlier = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
-    for number, old in earlier.items():
-        if old is not signal.SIG_IGN:
-            signal.signal(number, end)
-    try:
-        yield
-    finally:
-        for number, old in earlier.items():
-            signal.signal(number, old)
-
-
-def _end_like(code: int) -> int:
-    """End this process by the signal -code, so that systemd and shells see how the program ended.
-
-    Return the usual exit code if the signal does not end us, or would write a core file.
-    """
-    number = -code
-    if number in (signal.SIGHUP, signal.SIGINT, signal.SIGPIPE, signal.SIGTERM):
-        sys.stdout.flush()
-        signal.signal(number, signal.SIG_DFL)
-        os.kill(os.getpid(), number)
-    return SIGNAL_BASE + number
+    return code
 
 
 def locks(arguments: "Namespace") -> int:

@@ -2,7 +2,7 @@
 
 import os
 import select
-import subprocess
+import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -10,7 +10,9 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import connect
+from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import json_line, print_json, print_line, print_note, shown
+from raftpi.errors import UsageError
 from raftpi.json_documents import Document, change_document
 
 if TYPE_CHECKING:
@@ -23,15 +25,31 @@ if TYPE_CHECKING:
 VARIABLES = "RAFTPI_CHANGE"
 # Linux allows 128 KiB for each variable, with its name.
 VARIABLE_BYTES = 128 * 1024 - 100
+# The time between SIGTERM and SIGKILL for the programs of --exec when the watch ends.
+STOP_US = 2_000_000
 
 
 def watch(arguments: "Namespace") -> int:
     """Print changes, or run a program for each, until Ctrl-C or the reader of our output ends."""
+    if arguments.exact and not arguments.prefix:
+        raise UsageError("--exact needs a key")
+    if arguments.program is None:
+        return _watch(arguments, None)
+    try:
+        with Guard() as guard, ended_by_signals():
+            return _watch(arguments, guard)
+    except Ended as ended:
+        if ended.number == signal.SIGINT:
+            raise
+        return end_by_signal(ended.number)
+
+
+def _watch(arguments: "Namespace", guard: Guard | None) -> int:
     was_stale = False
     with connect(arguments) as client:
         prefix = os.fsencode(arguments.prefix)
         with (
-            client.watch(prefix, after=arguments.after) as events,
+            client.watch(prefix, after=arguments.after, exact=arguments.exact) as events,
             _closed_with_output(events) as is_closed,
         ):
             for event in events:
@@ -42,11 +60,11 @@ def watch(arguments: "Namespace") -> int:
                         if was_stale
                         else "a majority is back: no change is missing"
                     )
-                if arguments.program is None:
+                if guard is None:
                     _print(event, as_json=arguments.json)
                     continue
                 for change in [None, *event.changes] if event.is_reset else event.changes:
-                    problem = _run(arguments.program, event.revision, change)
+                    problem = _run(guard, arguments.program, event.revision, change)
                     if is_closed():
                         break
                     if problem:
@@ -85,7 +103,7 @@ def _kind(change: "KeyChange") -> str:
     return "expire" if change.is_expired else "delete"
 
 
-def _run(program: str, revision: int, change: "KeyChange | None") -> str:
+def _run(guard: Guard, program: str, revision: int, change: "KeyChange | None") -> str:
     """Run the program for a change, or None for a reset. Return how it failed, or ""."""
     kind = "reset"
     if change is not None:
@@ -98,15 +116,11 @@ def _run(program: str, revision: int, change: "KeyChange | None") -> str:
             if data is not None and len(data) < VARIABLE_BYTES and b"\0" not in data:
                 variables[f"{VARIABLES}D_{name}"] = os.fsdecode(data)
     inherited = {name: text for name, text in os.environ.items() if not name.startswith(VARIABLES)}
-    done = subprocess.run(
-        ["/bin/sh", "-c", program],
-        input=f"{json_line(document)}\n".encode(),
-        env=inherited | variables,
-        check=False,
-    )
-    if not done.returncode:
+    line = f"{json_line(document)}\n"
+    code = guard.run(["/bin/sh", "-c", program], inherited | variables, line, STOP_US)
+    if not code:
         return ""
-    how = f"exit code {done.returncode}" if done.returncode > 0 else f"signal {-done.returncode}"
+    how = f"exit code {code}" if code > 0 else f"signal {-code}"
     key = "" if change is None else f" {shown(change.key)}"
     return f"the program ended with {how} for: {revision} {kind}{key}"
 

@@ -165,9 +165,10 @@ class FakeClient:
         self.lock_options = {"ttl_s": ttl_s, **options}
         return self.held
 
-    def watch(self, prefix: bytes, *, after: int | None) -> FakeWatch:
+    def watch(self, prefix: bytes, *, after: int | None, exact: bool) -> FakeWatch:
         self._fail()
         self.watched = (prefix, after)
+        self.is_watch_exact = exact
         return FakeWatch(self.events, waits=self.watch_waits)
 
     def survey(self) -> Sequence[NodeStatus | Offline]:

@@ -1,150 +1,365 @@
-"""A program that must end in time: signals, leftover processes, and the guard."""
+"""Programs that must end in time, with all their descendants: signals, the guard, the terminal."""
 
+import fcntl
 import os
-import pty
+import select
+import shlex
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+import termios
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from raftpi import clock
-from raftpi.cli.guarded_program import Guard, run
+from raftpi.cli import descendants
+from raftpi.cli.descendants import Descendants
+from raftpi.cli.guard_processes import _Starter
+from raftpi.cli.guarded_program import Guard
+from tests import ROOT
 from tests.cluster.waiting import wait_until
 
-ROOT = Path(__file__).parents[2]
 FOREVER_US = 60_000_000
-STOP_US = 500_000
-
-
-@pytest.fixture
-def guard() -> Iterator[Guard]:
-    with Guard() as made:
-        yield made
-
-
-def until(end_us: int) -> Callable[[], int]:
-    """How much time is left until `end_us`."""
-    return lambda: max(0, end_us - clock.now_us())
-
-
-def sh(script: str, guard: Guard, left_us: Callable[[], int]) -> tuple[int | None, bool]:
-    return run(["/bin/sh", "-c", script], os.environ, guard, left_us, STOP_US)
-
-
-def is_running(pid: int) -> bool:
-    """Whether a process exists and is no zombie."""
-    try:
-        state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
-    except FileNotFoundError:
-        return False
-    return state != "Z"
-
-
-def test_the_exit_code_is_that_of_the_program(guard: Guard) -> None:
-    assert sh("exit 7", guard, lambda: FOREVER_US) == (7, False)
-    assert sh("kill -USR1 $$", guard, lambda: FOREVER_US) == (-signal.SIGUSR1, False)
-
-
-def test_a_program_gets_sigterm_before_its_time_is_over(guard: Guard) -> None:
-    end_us = clock.now_us() + 800_000
-    script = "trap 'exit 9' TERM; sleep 60 & wait"
-    assert sh(script, guard, until(end_us)) == (9, True)
-    assert clock.now_us() < end_us
-
-
-def test_a_program_that_ignores_sigterm_is_killed_in_time(guard: Guard, tmp_path: Path) -> None:
-    pids = tmp_path / "pids"
-    end_us = clock.now_us() + 800_000
-    script = f"trap '' TERM; sleep 60 & echo $$ $! > {pids}; wait; wait"
-    assert sh(script, guard, until(end_us)) == (-signal.SIGKILL, True)
-    assert not any(is_running(int(pid)) for pid in pids.read_text().split())
-
-
-def test_processes_that_the_program_leaves_behind_are_ended(guard: Guard, tmp_path: Path) -> None:
-    pid = tmp_path / "pid"
-    assert sh(f"sleep 60 & echo $! > {pid}", guard, lambda: FOREVER_US) == (0, False)
-    assert not is_running(int(pid.read_text()))
-
-
-def test_the_lock_is_not_given_away_while_a_process_of_another_user_runs(
-    guard: Guard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("raftpi.cli.guarded_program._send", lambda group, number: None)
-    pid = tmp_path / "pid"
-    assert sh(f"sleep 2 & echo $! > {pid}", guard, lambda: FOREVER_US) == (0, False)
-    assert not is_running(int(pid.read_text()))
-
-
-def test_a_time_that_cannot_be_extended_leaves_the_rest_to_end(guard: Guard) -> None:
-    left = iter([FOREVER_US, 0])
-    assert sh(
-        "trap 'exit 9' TERM; kill -CHLD $PPID; sleep 60 & wait", guard, lambda: next(left)
-    ) == (
-        9,
-        True,
-    )
-
-
-PROGRAM = """
-import os, sys
-from raftpi.cli.guarded_program import Guard, run
-with Guard() as guard:
-    print(run(["/bin/sh", "-c", sys.argv[1]], os.environ, guard, lambda: int(sys.argv[2]), 100_000))
+STOP_US = 100_000
+PATIENCE_S = 30
+# Each prints its pid: a child, one in another process group, and an orphan in another session.
+FAMILY = """
+sh -c 'echo $$; exec sleep 60' &
+timeout 60 sh -c 'echo $$; exec sleep 60' &
+(setsid sh -c 'trap "" TERM; echo $$; exec sleep 60' &)
 """
 
 
-def start(script: str, left_us: int) -> "subprocess.Popen[str]":
-    """Run the script in a process of its own, which always has this time left."""
-    return subprocess.Popen(
-        [sys.executable, "-c", PROGRAM, script, str(left_us)],
-        cwd=ROOT,
-        stdout=subprocess.PIPE,
-        text=True,
-    )
+def sh(script, left_us=lambda: FOREVER_US, stop_us=STOP_US):
+    with Guard() as guard:
+        return guard.run_while(["/bin/sh", "-c", script], os.environ, left_us, stop_us)
 
 
-def first_line(process: "subprocess.Popen[str]") -> str:
-    assert process.stdout is not None
-    return process.stdout.readline().strip()
+def stat(pid):
+    """The state of a process and the pid of its parent. One that is gone counts as a zombie."""
+    try:
+        state, parent, *_ = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return "Z", 0
+    return state, int(parent)
 
 
-def test_signals_are_passed_on(tmp_path: Path) -> None:
-    script = "trap 'echo usr1' USR1; trap 'exit 5' TERM; echo begun; while :; do sleep 0.05; done"
-    with start(script, FOREVER_US) as process:
-        assert first_line(process) == "begun"
-        process.send_signal(signal.SIGUSR1)
-        assert first_line(process) == "usr1"
-        process.terminate()
-        assert first_line(process) == "(5, False)"
+def is_running(pid):
+    return stat(pid)[0] != "Z"
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
-def test_the_guard_ends_the_program_if_nobody_else_can(number: signal.Signals) -> None:
-    # The pause is for the first order to the guard.
-    script = "trap '' TERM; sleep 0.2; echo $$; sleep 60 & echo $!; wait; wait"
-    with start(script, 700_000) as process:
-        pids = [int(first_line(process)) for _ in range(2)]
-        assert all(map(is_running, pids))
-        process.send_signal(number)
-        wait_until(lambda: not any(map(is_running, pids)), "the program has ended")
+def test_the_exit_code_is_that_of_the_program():
+    assert sh("exit 7") == (7, True)
+    assert sh("kill -USR1 $$") == (-signal.SIGUSR1, True)
+
+
+def test_the_exit_code_is_known_if_sigchld_was_ignored():
+    earlier = signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    try:
+        assert sh("exit 7") == (7, True)
+    finally:
+        signal.signal(signal.SIGCHLD, earlier)
+
+
+def test_a_program_gets_sigterm_and_time_to_end_when_the_time_cannot_be_extended(tmp_path):
+    began, ended = tmp_path / "began", tmp_path / "ended"
+    script = f"trap 'sleep 0.05 && touch {ended}; exit' TERM; sleep 60 & touch {began}; wait"
+    assert sh(script, lambda: 0 if began.exists() else FOREVER_US, FOREVER_US // 2) == (None, True)
+    assert ended.exists()
+
+
+def test_no_program_is_started_without_time(tmp_path):
+    assert sh(f"touch {tmp_path}/began", lambda: STOP_US - 1) == (None, True)
+    assert not (tmp_path / "began").exists()
+
+
+def test_all_that_the_program_leaves_behind_is_ended_but_no_other_child(tmp_path):
+    pids = tmp_path / "pids"
+    script = f"exec > {pids}; {FAMILY} until [ $(wc -l < {pids}) = 3 ]; do sleep 0.01; done"
+    with subprocess.Popen(["sleep", "60"]) as other:
+        assert sh(script) == (0, True)
+        assert other.poll() is None
+        other.kill()
+    assert [is_running(pid) for pid in pids.read_text().split()] == [False] * 3
+
+
+def test_processes_that_fork_while_they_are_ended_do_not_escape(tmp_path):
+    """Each lives only until it has started the next one, in a new session. All hold a file lock."""
+    held, hop = tmp_path / "held", tmp_path / "hop"
+    hop.write_text(f"[ -e {held} ] && setsid sh {hop} &")
+    try:
+        script = f"exec 9> {held}; flock 9; trap '' TERM; sh {hop}; sh {hop}"
+        assert sh(script) == (0, True)
+        with held.open() as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    finally:
+        held.unlink()
+
+
+def test_the_lock_is_not_given_away_while_a_process_of_another_user_runs(tmp_path, monkeypatch):
+    monkeypatch.setattr(Descendants, "_send", lambda self, process, number: None)
+    monkeypatch.setattr("raftpi.cli.guarded_program.KILLED_WITHIN_US", 0)
+    pid = tmp_path / "pid"
+    assert sh(f"sleep 0.3 & echo $! > {pid}") == (0, True)
+    assert not is_running(int(pid.read_text()))
+
+
+@pytest.mark.parametrize("system_call", [descendants.SYS_PIDFD_SEND_SIGNAL, 100_000])
+def test_a_process_with_the_pid_of_an_earlier_one_gets_no_signal(system_call, monkeypatch):
+    monkeypatch.setattr(descendants, "SYS_PIDFD_SEND_SIGNAL", system_call)  # old kernels lack it
+    own = Descendants()
+    own.close()
+    with subprocess.Popen(["sleep", "60"]) as child:
+        found = descendants._read(child.pid)
+        own._send(found._replace(start_ticks=found.start_ticks - 1), signal.SIGKILL)
+        own._send(found, signal.SIGTERM)
+        assert child.wait() == -signal.SIGTERM
+
+
+def test_an_end_after_the_deadline_does_not_count_if_the_guard_was_late_too(monkeypatch):
+    """As after a suspension of the machine: the starter is the first to see the time."""
+    start = _Starter._start
+
+    def start_and_suspend(*arguments):
+        start(*arguments)
+        later_us = clock.now_us() + FOREVER_US * 2
+        clock.now_us = lambda: later_us  # only in the starter's process
+
+    monkeypatch.setattr(_Starter, "_start", start_and_suspend)
+    assert sh("exit 0") == (None, True)
+
+
+# --- the commands, in processes of their own ---
+
+# The first argument is the lock's time to live, of which always 90 % are left.
+COMMAND = """
+import sys
+from raftpi.cli import connection, main, watch
+from raftpi.client.watch_calls import WatchEvent
+from tests.cli.fake_client import FakeClient, FakeLock
+client = FakeClient()
+FakeLock.ttl_s = float(sys.argv[1])
+client.left_s = FakeLock.ttl_s * 0.9
+client.events, client.watch_waits = [WatchEvent(revision=1, is_reset=True)], True
+if sys.argv[3] == "taken":
+    FakeLock.acquire = lambda lock: (print("waits", flush=True), __import__("time").sleep(60))
+watch.STOP_US = 100_000
+connection.open_client = client.open
+sys.exit(main.main([sys.argv[2], "--endpoints", "h:1", *sys.argv[3:]]))
+"""
+
+
+@pytest.fixture
+def start():
+    started = []
+
+    def run(command, script, ttl_s=2):
+        words = ["name", "sh", "-c"] if command == "lock" else ["--exec"]
+        process = subprocess.Popen(
+            [sys.executable, "-c", COMMAND, str(ttl_s), command, *words, script],
+            cwd=ROOT,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+        )
+        started.append(process)
+        return process
+
+    yield run
+    for process in started:
         process.kill()
+        process.communicate()
 
 
-def test_the_program_has_the_terminal() -> None:
-    pid, terminal = pty.fork()
-    if not pid:
-        os.chdir(ROOT)
-        script = "read line; echo got $line; sleep 60"
-        os.execv(sys.executable, [sys.executable, "-c", PROGRAM, script, str(FOREVER_US)])
-    with os.fdopen(terminal, "r+b", buffering=0) as stream:
-        stream.write(b"it\n")
-        shown = b""
-        while b"got it" not in shown:
-            shown += stream.read(100)
-        stream.write(b"\x1a\x03")  # Ctrl-Z is ignored, Ctrl-C is not
-        while b"(-2, False)" not in shown:
-            shown += stream.read(100)
-    os.waitpid(pid, 0)
+def chain(process):
+    """The pids of all processes down to the program, which prints its own."""
+    program = int(process.stdout.readline())
+    starter = stat(program)[1]
+    guard = stat(starter)[1]
+    assert stat(guard)[1] == process.pid
+    return {"command": process.pid, "guard": guard, "starter": starter, "program": program}
+
+
+def kill_together(pids):
+    for number in (signal.SIGSTOP, signal.SIGKILL):
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+
+@pytest.mark.parametrize(
+    ("command", "killed"),
+    [
+        ("lock", "command"),
+        ("lock", "guard"),
+        ("lock", "command guard"),
+        ("watch", "command"),
+        *(
+            pytest.param(command, killed, marks=pytest.mark.slow)
+            for command in ("lock", "watch")
+            for killed in ("starter", "guard starter", "command starter")
+        ),
+        pytest.param("watch", "guard", marks=pytest.mark.slow),
+        pytest.param("watch", "command guard", marks=pytest.mark.slow),
+    ],
+)
+def test_any_process_that_is_not_killed_ends_all_descendants(command, killed, start):
+    process = start(command, f"echo $$; {FAMILY} wait")
+    pids = chain(process)
+    family = [int(process.stdout.readline()) for _ in range(3)]
+    kill_together([pids[name] for name in killed.split()])
+    wait_until(lambda: not any(map(is_running, [*pids.values(), *family])), "all have ended")
+    if "command" not in killed:
+        assert process.wait() == 137
+        assert "a process that guards the program was killed" in process.stderr.read()
+
+
+def test_the_kernel_ends_the_program_if_all_three_are_killed(start):
+    *own, program = chain(start("lock", "trap '' TERM HUP; echo $$; exec sleep 600")).values()
+    kill_together(own)
+    wait_until(lambda: not is_running(program), "the program has ended")
+
+
+def test_after_a_pause_all_descendants_have_ended_and_the_lock_counts_as_lost(start):
+    process = start("lock", f"trap 'exit 0' TERM; {FAMILY} wait", ttl_s=1.5)
+    family = [int(process.stdout.readline()) for _ in range(3)]
+    process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: not any(map(is_running, family)), "all have ended")
+    process.send_signal(signal.SIGCONT)
+    assert process.wait() == 5
+    assert "was not renewed in time" in process.stderr.read()
+
+
+@pytest.mark.parametrize(
+    ("number", "code"), [(signal.SIGTERM, -signal.SIGTERM), (signal.SIGINT, 130)]
+)
+def test_what_runs_in_the_background_of_a_watch_ends_with_it(number, code, start):
+    process = start("watch", f"{FAMILY} exit 3")
+    family = [int(process.stdout.readline()) for _ in range(3)]
+    assert "exit code 3" in process.stderr.readline()
+    assert all(map(is_running, family))
+    process.send_signal(number)
+    assert process.wait() == code
+    assert not any(map(is_running, family))
+
+
+def test_without_a_terminal_signals_are_passed_on_and_kill_0_stays_in_the_program(start):
+    script = "trap 'echo usr1' USR1; trap 'trap \"exit 9\" TERM; kill 0' HUP; echo $$; "
+    process = start("lock", script + "while :; do sleep 0.05; done", ttl_s=60)
+    program = chain(process)["program"]
+    assert os.getpgid(program) == program
+    process.send_signal(signal.SIGUSR1)
+    assert process.stdout.readline() == "usr1\n"
+    process.send_signal(signal.SIGHUP)
+    assert process.wait() == 9
+
+
+# --- in a terminal, where `flock` is the model ---
+
+
+class Shell:
+    """An interactive bash on a pseudo-terminal. `$LOCK NAME` runs a program with a lock."""
+
+    def __init__(self, wrapper, directory):
+        self.terminal, other_end = os.openpty()
+        modes = termios.tcgetattr(other_end)
+        modes[3] = modes[3] & ~termios.ECHO | termios.NOFLSH
+        termios.tcsetattr(other_end, termios.TCSANOW, modes)
+        self._process = subprocess.Popen(
+            ["setsid", "--ctty", "env", "--default-signal", "bash", "--norc", "--noediting", "-i"],
+            stdin=other_end,
+            stdout=other_end,
+            stderr=other_end,
+            cwd=directory,
+            env=os.environ | {"LOCK": wrapper, "PYTHONPATH": str(ROOT), "HISTFILE": "", "PS1": ""},
+        )
+        os.close(other_end)
+        self._shown = ""
+
+    def type(self, keys, until=""):
+        """Type the keys. Return what the terminal shows before `until`."""
+        os.write(self.terminal, keys.encode())
+        while until not in self._shown:
+            assert select.select([self.terminal], [], [], PATIENCE_S)[0], self._shown
+            self._shown += os.read(self.terminal, 1000).decode()
+        if not until:
+            return ""
+        before, _, self._shown = self._shown.partition(until)
+        return before
+
+    def close(self):
+        os.close(self.terminal)
+        self._process.wait(PATIENCE_S)
+
+
+@pytest.fixture
+def shell(request, tmp_path):
+    wrapper = tmp_path / "lock"
+    wrapper.write_text(f'exec {shlex.join([sys.executable, "-c", COMMAND])} 600 lock "$@"')
+    made = Shell(getattr(request, "param", "") or f"sh {wrapper}", tmp_path)
+    yield made
+    made.close()
+
+
+like_flock = pytest.mark.parametrize("shell", ["", "flock"], ids=["raftpi", "flock"], indirect=True)
+
+
+@like_flock
+def test_a_program_in_a_pipeline_and_a_pager_behind_it_can_read_the_terminal(shell):
+    ask = "echo asks > /dev/tty; read a < /dev/tty; echo got $a > /dev/tty"
+    program = f"{ask}; echo; until [ -e paged ]; do sleep 0.01; done"
+    shell.type(f"echo | $LOCK a sh -c '{program}' | (read; {ask}; touch paged)\n", "asks")
+    shell.type("password\n", "got password")
+    shell.type("q\n", "got q")
+
+
+@like_flock
+def test_ctrl_z_stops_the_job_and_fg_continues_it(shell):
+    shell.type("$LOCK a sh -c 'echo asks; read a; exit $a'\n", "asks")
+    shell.type("\x1a", "Stopped")
+    shell.type("fg; echo code $?\n", "exit $a")
+    shell.type("7\n", "code 7")
+
+
+@like_flock
+@pytest.mark.parametrize("trap", [":", 'trap "exit 130" INT'])
+def test_ctrl_c_ends_a_loop(shell, trap, tmp_path):
+    (tmp_path / "job").write_text(f"{trap}; echo runs; read a")
+    shell.type("bash -c 'for i in 1 2; do $LOCK a sh job; echo goes on; done'\n", "runs")
+    shell.type("\x03")
+    wait_until(lambda: os.tcgetpgrp(shell.terminal) == shell._process.pid, "the loop has ended")
+    assert "goes on" not in shell.type("echo code $?\n", "code 130")
+
+
+def test_ctrl_c_ends_a_loop_that_waits_for_the_lock(shell):
+    shell.type("bash -c 'for i in 1 2; do $LOCK taken true; echo goes on; done'\n", "waits")
+    assert "goes on" not in shell.type("\x03echo code $?\n", "code 130")
+
+
+# It prints the number of each signal and who has sent it: 0 is the terminal.
+SIGNALS = """
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [2, 10, 12, 15])
+print(os.getpid(), "began", flush=True)
+while (got := signal.sigwaitinfo([2, 10, 12, 15])).si_signo != 15:
+    print(f"<{got.si_signo} {got.si_pid}>", flush=True)
+"""
+
+
+def test_in_a_terminal_each_signal_arrives_once(shell, tmp_path):
+    (tmp_path / "signals.py").write_text(SIGNALS)
+    program = int(shell.type(f"$LOCK a {sys.executable} signals.py; echo code $?\n", " began"))
+    starter = stat(program)[1]
+    guard = stat(starter)[1]
+    command = stat(guard)[1]
+    shell.type("\x03", "<2 0>")
+    os.killpg(command, signal.SIGUSR1)
+    shown = shell.type("", f"<10 {os.getpid()}>")
+    os.kill(command, signal.SIGUSR2)
+    shown += shell.type("", f"<12 {starter}>")
+    for pid in (starter, guard, command):  # as `killall raftpi` does
+        os.kill(pid, signal.SIGTERM)
+    assert (shown + shell.type("", "code 0")).split() == []

@@ -75,6 +75,19 @@ def test_a_program_that_does_not_exist_needs_no_lock(client: FakeClient, run: Ru
     assert client.held is None
 
 
+def test_a_file_without_the_right_to_run_gives_126(client, run, tmp_path, monkeypatch):
+    (tmp_path / "plain").write_text("#!/bin/sh\n")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    for program in (f"{tmp_path}/plain", "plain", str(tmp_path)):
+        said = f"raftpi: cannot run {program}: Permission denied\n"
+        assert run("lock", "heater", program) == (126, "", said)
+    assert client.held is None
+
+
+def test_a_signal_that_ends_the_program_gives_128_and_its_number(client, run):
+    assert run("lock", "heater", "sh", "-c", "kill -KILL $$") == (137, "", "")
+
+
 def test_a_program_that_cannot_be_run_releases_the_lock(
     client: FakeClient, run: Run, tmp_path: Path
 ) -> None:
@@ -174,10 +187,11 @@ def test_it_ends_by_the_signal_that_ended_the_program_or_the_wait(
     mode: str, number: signal.Signals
 ) -> None:
     with subprocess.Popen(
-        [sys.executable, "-c", PROGRAM, mode, "echo runs; sleep 60"],
+        [sys.executable, "-c", PROGRAM, mode, "echo runs; while :; do sleep 0.05; done"],
         cwd=Path(__file__).parents[2],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
+        start_new_session=True,  # without a terminal
     ) as process:
         assert process.stdout is not None
         assert process.stderr is not None

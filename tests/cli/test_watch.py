@@ -41,6 +41,14 @@ def test_a_line_for_each_change(client: FakeClient, run: Run) -> None:
     assert client.watched == (b"", None)
 
 
+def test_exact_watches_one_key(client, run):
+    run("watch", "heating")
+    assert not client.is_watch_exact
+    run("watch", "--exact", "heating")
+    assert (client.watched, client.is_watch_exact) == ((b"heating", None), True)
+    assert run("watch", "--exact") == (2, "", "raftpi: --exact needs a key\n")
+
+
 def test_json_has_all_changes_of_a_revision_in_a_line(client: FakeClient, run: Run) -> None:
     client.events = [event(57, PUT, DELETED), event(58, EXPIRED)]
     code, out, _ = run("watch", "--json")

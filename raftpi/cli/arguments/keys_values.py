@@ -139,11 +139,11 @@ With --json, each line has all changes of one revision."""
 WATCH_EXAMPLE = """\
 raftpi watch room/
   raftpi watch --after 57 --json
-  raftpi watch heating --exec 'logger "$RAFTPI_CHANGED_KEY is $RAFTPI_CHANGED_VALUE"'"""
+  raftpi watch --exact heating --exec 'logger "$RAFTPI_CHANGED_KEY is $RAFTPI_CHANGED_VALUE"'"""
 EXEC = """\
 run COMMAND in a shell for each change instead of printing it. RAFTPI_CHANGE has what happened, and
 RAFTPI_CHANGED_KEY, RAFTPI_CHANGED_VALUE and RAFTPI_CHANGED_REVISION the rest. Standard input has
-the change as JSON"""
+the change as JSON. When the watch ends, so do all processes that COMMAND has started"""
 
 
 def add_watch(commands: "Commands") -> None:
@@ -152,6 +152,11 @@ def add_watch(commands: "Commands") -> None:
     watch.takes_values = True
     watch.description = WATCH
     watch.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all keys")
+    watch.add_argument(
+        "--exact",
+        action="store_true",
+        help="only the key PREFIX, not longer ones that start with it",
+    )
     watch.add_argument(
         "--after",
         type=whole,

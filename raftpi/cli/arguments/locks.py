@@ -21,7 +21,7 @@ one board only, and another board continues if this one fails.
 
 If the lock cannot be renewed, because the board has lost its network for example, COMMAND and all
 processes that it has started get SIGTERM, and SIGKILL before another board can hold the lock. They
-have a fifth of --ttl to end. COMMAND must not put itself into the background.
+have a fifth of --ttl to end. When COMMAND ends, so do the processes that it leaves behind.
 
 COMMAND can read the token of the lock in RAFTPI_LOCK_TOKEN. It grows with every holder.
 
