@@ -1,6 +1,7 @@
 """Gateways beside real daemons: the README's examples, openapi.json and memory."""
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -99,8 +100,13 @@ def test_openapi_json_is_correct(cluster: LocalCluster) -> None:
     words = [str(Path(sys.executable).with_name("schemathesis"))]
     words += ["--config-file", str(Path(__file__).with_name("schemathesis.toml"))]
     words += ["run", f"{url}/openapi.json", "--phases", "coverage,fuzzing", "--max-examples", "6"]
+    hooks = {"SCHEMATHESIS_HOOKS": str(Path(__file__).with_name("schemathesis_hooks.py"))}
     done = subprocess.run(
-        [*words, "--no-color", "--seed", "1"], capture_output=True, text=True, check=False
+        [*words, "--no-color", "--seed", "1"],
+        capture_output=True,
+        text=True,
+        check=False,
+        env=os.environ | hooks,
     )
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-2_000:]
     [(selected, total)] = re.findall(r"Selected: (\d+)/(\d+)", done.stdout)

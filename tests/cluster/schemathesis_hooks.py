@@ -1,0 +1,21 @@
+"""What OpenAPI cannot say: query and body together give at most one time to live or lease."""
+
+import re
+
+import schemathesis
+
+from raftpi.web.expiry import DURATION
+
+NEED_ONE = {"/v1/leases": {"ttl", "ttl_s"}, "/v1/locks/{name}": {"lease"}}
+
+
+@schemathesis.hook
+def filter_case(context, case):
+    # The pattern describes the simplest durations. The gateway accepts more.
+    if not re.match(DURATION["pattern"], str((case.query or {}).get("ttl", "1s"))):
+        return False
+    parts = [part for part in (case.query, case.body) if isinstance(part, dict)]
+    given = [name for part in parts for name in part if name in ("ttl", "ttl_s", "lease")]
+    if case.operation.method.upper() == "POST" and case.operation.path in NEED_ONE:
+        return len(given) == 1 and given[0] in NEED_ONE[case.operation.path]
+    return len(given) <= 1
