@@ -155,7 +155,8 @@ class Guard:
             # The guard must hear of a renewal that comes shortly before its deadline.
             wait_s = min(max(SHORTEST_WAIT_S, (rest_us - stop_us) / 2_000_000), LONGEST_WAIT_S)
             ready = readable((signals, self._reports), wait_s)
-            for number in os.read(signals, 64) if signals in ready else b"":
+            # The handler of a signal that came together with a report has only run after that wait.
+            for number in os.read(signals, 64) if readable([signals], 0) else b"":
                 is_interrupted |= number == signal.SIGINT
                 if number in PASSED_ON:
                     self._order(number)

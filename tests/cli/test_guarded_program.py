@@ -304,7 +304,12 @@ def shell(request, tmp_path):
     made.close()
 
 
-like_flock = pytest.mark.parametrize("shell", ["", "flock"], ids=["raftpi", "flock"], indirect=True)
+like_flock = pytest.mark.parametrize(
+    "shell",
+    ["", pytest.param("flock", marks=pytest.mark.slow)],
+    ids=["raftpi", "flock"],
+    indirect=True,
+)
 
 
 @like_flock
@@ -327,7 +332,7 @@ def test_ctrl_z_stops_the_job_and_fg_continues_it(shell):
 @like_flock
 @pytest.mark.parametrize("trap", [":", 'trap "exit 130" INT'])
 def test_ctrl_c_ends_a_loop(shell, trap, tmp_path):
-    (tmp_path / "job").write_text(f"{trap}; echo runs; read a")
+    (tmp_path / "job").write_text(f"{trap}; echo runs; while :; do sleep 0.02; done")
     shell.type("bash -c 'for i in 1 2; do $LOCK a sh job; echo goes on; done'\n", "runs")
     shell.type("\x03")
     wait_until(lambda: os.tcgetpgrp(shell.terminal) == shell._process.pid, "the loop has ended")
