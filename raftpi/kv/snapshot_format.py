@@ -230,7 +230,7 @@ def unpack_block(data: bytes) -> Block:
         kind, number, previous_crc, *rest = fields
         _require_ints(kind, number, previous_crc)
         content = _content(kind, rest)
-    except (ValueError, TypeError) as error:
+    except (ValueError, TypeError, LookupError) as error:
         raise ProtocolError(f"invalid block of a state snapshot: {error}") from error
     return Block(number=number, previous_crc=previous_crc, content=content)
 
