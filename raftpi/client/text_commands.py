@@ -37,6 +37,8 @@ _BLANKS, _QUOTES = " \t\r\n", ("'", '"')
 
 def parse_text_command(text: str) -> TextCommand:
     """Parse a text command. Raises UsageError, which names the correct usage."""
+    if any("\ud800" <= character <= "\udfff" for character in set(text)):
+        raise UsageError("the command is not valid Unicode")
     verb, rest = split_verb(text, USAGE, ALIASES)
     try:
         return _command(verb, _split_set(rest) if verb == "SET" else split_words(rest, USAGE[verb]))

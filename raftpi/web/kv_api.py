@@ -204,10 +204,6 @@ def _parse_command(document: Mapping[str, object]) -> TextCommand:
             '"key", "value": "value"}',
             "failed",
         )
-    try:
-        text.encode()
-    except UnicodeEncodeError as error:
-        raise Problem(400, f"the command is not valid Unicode: {error}", "failed") from error
     return parse_text_command(text)
 
 
