@@ -164,7 +164,7 @@ class KeyFile:
     def _lines_of_backup(self) -> Iterator[Item]:
         next(self._file)
         for _ in range(self.count):
-            yield _item(json.loads(next(self._file)))
+            yield _item(_parsed(next(self._file)))
 
     def _damaged(self, reason: object) -> Refused:
         return Refused(f"{self._name} is damaged: {reason}")
@@ -198,17 +198,22 @@ class KeyFile:
         return not first or (isinstance(document, dict) and "entries" not in document)
 
     def _parse(self, line: str) -> Item:
+        return self._item(self._document(line))
+
+    def _document(self, text: str, *, is_whole_file: bool = False) -> object:
         try:
-            return self._item(json.loads(line))
+            return json.loads(text)
         except json.JSONDecodeError as error:
+            if is_whole_file:
+                self.place = f"line {error.lineno}"
             raise self.mistake(f"no JSON: {error.msg}, at character {error.colno}") from error
+        except (ValueError, RecursionError) as error:
+            if is_whole_file:
+                self.place = "its JSON"
+            raise self.mistake("a number is too long, or it is nested too deeply") from error
 
     def _list(self, text: str) -> Iterator[Item]:
-        try:
-            document = json.loads(text)
-        except json.JSONDecodeError as error:
-            self.place = f"line {error.lineno}"
-            raise self.mistake(f"no JSON: {error.msg}, at character {error.colno}") from error
+        document = self._document(text, is_whole_file=True)
         if isinstance(document, dict):
             if "error" in document:
                 raise UsageError(f"{self._name} is not complete: {document.get('message')}")
@@ -239,7 +244,7 @@ def _parsed(line: str | bytes) -> object:
     """Return the JSON in a line, or None if there is none."""
     try:
         return json.loads(line)
-    except ValueError:
+    except (ValueError, RecursionError):
         return None
 
 
