@@ -155,7 +155,14 @@ def read_cluster_file(directory: "Path", parse: Callable[[Any], T]) -> T:
         ) from error
     except OSError as error:
         raise NoCluster(f"cannot read {path}: {error.strerror}") from error
-    except (ValueError, TypeError, KeyError, AttributeError) as error:
+    except (
+        ValueError,
+        TypeError,
+        KeyError,
+        AttributeError,
+        OverflowError,
+        RecursionError,
+    ) as error:
         raise NoCluster(f"{path} is not a valid {CLUSTER_FILE_NAME}: {error}") from error
     raise NoCluster(f"{path} names no nodes")
 
@@ -173,14 +180,14 @@ def from_config(path: str, *, has_key: bool = False) -> ClusterEndpoints:
         document = tomllib.loads(Path(path).read_text(encoding="utf-8"))
     except OSError as error:
         raise UsageError(f"cannot read {path}: {error.strerror}") from error
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise UsageError(f"{path} is not valid TOML: {error}") from error
     members = document.get("member")
     if not isinstance(members, list) or not members:
         raise UsageError(f"{path} has no [[member]] tables, so it names no endpoints")
     node = _section(document, "node")
     socket = Path(str(node.get("runtime", DEFAULT_RUNTIME)), CLIENT_SOCKET_NAME)
-    has_socket = os.access(socket, os.R_OK | os.W_OK)
+    has_socket = "\0" not in str(socket) and os.access(socket, os.R_OK | os.W_OK)
     nodes = []
     for number, member in enumerate(members, start=1):
         client = member.get("client") if isinstance(member, dict) else None

@@ -1,5 +1,7 @@
 """The drills, the options of each one, and the faults that a drill injects into each board."""
 
+import re
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -147,7 +149,7 @@ def parse_boards(text: str, ids: Mapping[str, int]) -> dict[str, Any]:
     sides = []
     for side in text.split("/") if text else ():
         words = [match_name(word, ids) for word in side.split(",")]
-        unknown = [w for w in words if w not in ids and not (w.isascii() and w.isdigit())]
+        unknown = [w for w in words if w not in ids and not re.fullmatch("[0-9]{1,9}", w)]
         if unknown:
             known = ", ".join(f"{node} ({name})" for name, node in ids.items())
             raise UsageError(f"there is no board {unknown[0]!r}; the boards are {known}")
@@ -165,6 +167,8 @@ def parse_plan(values: Mapping[str, object]) -> DrillPlan:
         raise UsageError('the name of the drill is missing, like "drill": "kill-leader"')
     if isinstance(duration_s, bool) or not isinstance(duration_s, int | float):
         raise UsageError("duration_s must be a number of seconds")
+    if abs(duration_s) > sys.float_info.max:
+        raise UsageError("duration_s is too large")
     flags = {name: values.get(name, name == "watchdog") for name in ("one_way", "watchdog")}
     for name, value in flags.items():
         if not isinstance(value, bool):

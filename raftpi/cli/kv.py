@@ -237,7 +237,7 @@ def txn(arguments: "Namespace") -> int:
 
     try:
         document = json.loads(_value("-"))
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise UsageError(f"standard input is not JSON: {error}") from error
     if not isinstance(document, dict):
         raise UsageError("standard input is not a JSON object (see: raftpi txn --help)")

@@ -97,7 +97,8 @@ def _parse_control(action: Action, words: list[str]) -> Control:
         return Control(action=action)
     if action is Action.HEAL and not words:
         return Control(action=action)
-    _require(len(words) == 1 and words[0].isdecimal() and int(words[0]) > 0, verb)
+    _require(len(words) == 1 and words[0].isdecimal() and len(words[0]) < 10, verb)
+    _require(int(words[0]) > 0, verb)
     return Control(action=action, node=int(words[0]))
 
 

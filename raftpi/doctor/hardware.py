@@ -267,11 +267,11 @@ def parse_span_s(text: str) -> float | None:
     if text == "infinity":
         return 0.0
     if text.isdecimal():
-        return int(text) * _UNITS_S["us"]
+        return float(text) * _UNITS_S["us"]
     total_s = 0.0
     parts = text.split()
     for part in parts:
-        found = re.fullmatch(r"([0-9.]+)([a-z]+)", part)
+        found = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([a-z]+)", part)
         if not found or found[2] not in _UNITS_S:
             return None
         total_s += float(found[1]) * _UNITS_S[found[2]]

@@ -259,7 +259,7 @@ def chaos_enabled(path: Path) -> bool:
 
     try:
         chaos = tomllib.loads(path.read_text(encoding="utf-8")).get("chaos", {})
-    except (OSError, ValueError):
+    except (OSError, ValueError, RecursionError):
         return False
     return isinstance(chaos, dict) and chaos.get("enabled") is True
 

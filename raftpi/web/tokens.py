@@ -74,7 +74,7 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
         raise KeyProblem(f"{path}: no such file; create it with: raftpi web-token NAME") from error
     except OSError as error:
         raise KeyProblem(f"{path}: cannot read the file: {error.strerror}") from error
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise KeyProblem(f"{path} is not valid TOML: {error}") from error
     tables = document.pop("token", [])
     if document or not isinstance(tables, list):
