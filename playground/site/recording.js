@@ -58,6 +58,15 @@ export class Recording {
 
   /** Read a recording from its text. Throws an Error whose message is for users. */
   constructor(text) {
+    try {
+      this.#read(text);
+    } catch (error) {
+      // Others come from values that cannot even be compared or printed.
+      throw error.constructor === Error ? error : Error(`This recording is damaged: ${error.message}`);
+    }
+  }
+
+  #read(text) {
     const { title, omitted, nodes, steps } = parse(text);
     check(Array.isArray(nodes) && nodes.every((node) => node?.id > 0) && Array.isArray(steps) && steps.length, 'This recording has no nodes or no steps.');
     Object.assign(this, { title: String(title ?? ''), omitted: omitted ?? 0, nodes, steps });
