@@ -75,7 +75,7 @@ def agreement() -> Any:
         pack_command(Stamp(1 + number % 2, 1 + number // 2, 1, 0), operation)
         for number, operation in enumerate(operations)
     ]
-    results, blocks = internals.applied(_commands_of_level_2())
+    results, blocks = internals.applied(commands_of_level_2())
     return {
         "new cluster": internals.founding(founders, THREE),
         "new cluster, other settings": internals.founding(founders, CHANGING),
@@ -86,7 +86,7 @@ def agreement() -> Any:
     }
 
 
-def _commands_of_level_2() -> list[bytes]:
+def commands_of_level_2() -> list[bytes]:
     """Return a log, from index 1, with every kind of command and of result."""
     put = Put(key=b"room/a", value=b"1")
     commands = [
