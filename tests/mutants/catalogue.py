@@ -1,9 +1,19 @@
 """All mutants: importing this module fills `mutant.CATALOGUE`."""
 
-from tests.mutants import cards, clients, elections, leases, logs, members, steps, transfers
+from tests.mutants import (
+    cards,
+    clients,
+    details,
+    elections,
+    leases,
+    logs,
+    members,
+    steps,
+    transfers,
+)
 from tests.mutants.mutant import CATALOGUE, Mutant
 
-MODULES = (cards, clients, elections, leases, logs, members, steps, transfers)
+MODULES = (cards, clients, details, elections, leases, logs, members, steps, transfers)
 
 
 def mutant_named(name: str) -> Mutant:

@@ -23,6 +23,7 @@ TESTS = (
     "tests/scenarios",
     "tests/storage",
     "tests/kv",
+    "tests/fsck",
     "tests/sim/test_renewals.py",
     "tests/sim/test_reference_state.py",
 )

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.mutants import guide
+from tests.mutants import details, guide
 from tests.mutants.catalogue import CATALOGUE
 from tests.mutants.caught import CAUGHT
 from tests.mutants.hunt import Catch, hunt_with_seeds, hunt_with_tests, seeds_for
@@ -18,6 +18,12 @@ SEED = "seed "
 
 def test_every_mutant_is_caught_by_something() -> None:
     assert sorted(CAUGHT) == sorted(CATALOGUE)
+
+
+@pytest.mark.parametrize("name", details.CHANGES)
+def test_the_text_that_a_mutant_replaces_is_still_in_the_code(name: str) -> None:
+    function, *texts = details.CHANGES[name]
+    assert details.changed_code(function, *texts).co_name == function.__name__
 
 
 @pytest.fixture(scope="module")
