@@ -323,8 +323,9 @@ def test_a_program_in_a_pipeline_and_a_pager_behind_it_can_read_the_terminal(she
 
 @like_flock
 def test_ctrl_z_stops_the_job_and_fg_continues_it(shell):
-    shell.type("$LOCK a sh -c 'echo asks; read a; exit $a'\n", "asks")
+    program = int(shell.type("$LOCK a sh -c 'echo $$ asks; read a; exit $a'\n", "asks"))
     shell.type("\x1a", "Stopped")
+    wait_until(lambda: stat(program)[0] == "T", "the program is stopped, and reads no more")
     shell.type("fg; echo code $?\n", "exit $a")
     shell.type("7\n", "code 7")
 
