@@ -199,7 +199,8 @@ def _follow(caller: Caller, state: WatchState, wait_us: int, until_us: int) -> S
     if watched is None:
         return
     if watched.is_reset and state.searched_after == state.position():
-        state.needs_state, state.after = True, watched.revision
+        # It gets no further until it has the state. Only a new cluster has a lower revision.
+        state.needs_state, state.after = True, min(state.position(), watched.revision)
     elif watched.is_reset:  # perhaps another node knows the changes
         state.endpoint = ""
     elif watched.revision >= state.position():
