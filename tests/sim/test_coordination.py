@@ -10,7 +10,7 @@ from tests.mutants.mutant import COORDINATION_RUNS
 
 QUICK_COUNT = 150
 # The seeds for each number of boards.
-SOAK_SEEDS = {3: range(6_000), 5: range(6_000, 10_000)}
+SOAK_SEEDS = {3: range(7_000), 5: range(7_000, 10_000)}
 
 
 @pytest.mark.limit_s(600)
