@@ -31,6 +31,8 @@ from raftpi.sim.virtual_time import DriftingClock, SeededRandom, Violation
 LATE_US = 150_000
 # Within this many times to live all leases have ended and all changes were seen.
 END_TTLS = 4
+# How often the power of everything fails while the clients are at work.
+BLACKOUT_PROBABILITY = 0.3
 
 
 class CoordinationRun:
@@ -103,6 +105,9 @@ class CoordinationRun:
 
     def check_end(self) -> None:
         """Check that everything comes to its end in a cluster without faults."""
+        has_power_cuts = "power" not in self._plan.disabled
+        if has_power_cuts and self._rng.happens(BLACKOUT_PROBABILITY):
+            self._black_out()
         # Until then, the clients have noticed which of their connections are dead.
         self._cluster.run_for_us(2 * RETRANSMIT_US)
         self.checks.healthy_since_us = self._cluster.now_us
@@ -120,8 +125,10 @@ class CoordinationRun:
         )
         self._expect("each lease ends", lambda: not self.checks.reference.leases)
         self.checks.healthy_since_us = None
-        if "power" not in self._plan.disabled:
-            self._check_power_cut()
+        if has_power_cuts:
+            self._cut_power()
+            newcomer = self._add_client(Newcomer)
+            self._expect("a write is answered after a power cut", lambda: not newcomer.busy)
         goals = [(one, one.last_change()) for one in self.clients if isinstance(one, Watcher)]
         self._expect(
             "each watcher sees all changes",
@@ -129,16 +136,24 @@ class CoordinationRun:
         )
         self.checks.check_calls()
 
-    def _check_power_cut(self) -> None:
-        """Cut the power of all boards at once. Afterwards a single write must be answered."""
+    def _black_out(self) -> None:
+        """Restart all boards and all clients. The leases that they had then expire together."""
+        self._cut_power()
+        for client in self.clients:
+            client.give_up()
+        index = self.checks.reference.index
+        self._expect("a new leader commits an entry", lambda: self.checks.reference.index > index)
+        for client in self.clients:
+            client.start()
+
+    def _cut_power(self) -> None:
+        """Cut the power of all boards at once, and start them again."""
         cluster = self._cluster
         running = [node.node_id for node in cluster.live()]
         for node_id in running:
             cluster.crash(node_id, tearing=self._plan.tearing)
         for node_id in running:
             cluster.start(node_id)
-        newcomer = self._add_client(Newcomer)
-        self._expect("a write is answered after a power cut", lambda: not newcomer.busy)
 
     def _expect(self, what: str, condition: Callable[[], bool]) -> None:
         if not self._cluster.run_until(condition, END_TTLS * self._workload.ttl_us):
