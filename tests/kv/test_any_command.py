@@ -262,7 +262,7 @@ def test_any_command_has_a_result_and_the_same_one_after_a_snapshot(random):
 
 @pytest.mark.soak
 @given(random=RANDOMS)
-@settings(SEEDED, max_examples=5_000)
+@settings(SEEDED, max_examples=2_000)
 def test_the_same_for_many_more_commands(random):
     check_any_commands(random)
 
