@@ -1,9 +1,9 @@
 """What the arguments of `Client` and `AsyncClient` mean."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from raftpi.client.known_nodes import parse_endpoints
 from raftpi.errors import UsageError
@@ -11,6 +11,10 @@ from raftpi.find_cluster import find_cluster
 
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
+
+T = TypeVar("T")
+
+LONGEST_S = 1_000_000_000
 
 
 def endpoints_and_key(
@@ -29,6 +33,8 @@ def endpoints_and_key(
         # Not above, because it needs ZeroMQ, which a browser does not have.
         from raftpi.transport.keys import ClientKey, load_client_key
 
+        if not isinstance(key, str | PathLike | ClientKey):
+            raise UsageError(f"the key must be the path of a file, not {type(key).__name__}")
         loaded = key if isinstance(key, ClientKey) else load_client_key(Path(key))
     if endpoints is None:
         assert loaded is not None
@@ -38,30 +44,51 @@ def endpoints_and_key(
 
 def timeout_in_us(timeout_s: float) -> int:
     """Return a timeout in microseconds. Raises UsageError if it is not above 0."""
-    if not 0 < timeout_s < 1e9:
-        raise UsageError(f"a timeout of {timeout_s} s: it must be above 0")
-    return int(timeout_s * 1_000_000)
+    return _in_us(timeout_s, "a timeout")
 
 
-def ttl_in_us(ttl_s: float | None) -> int:
-    """Return a time to live in microseconds, or 0 for None. Raises UsageError if it is not above 0.
+def ttl_in_us(ttl_s: float) -> int:
+    """Return a time to live in microseconds. Raises UsageError if it is not above 0.
 
     The cluster raises it if it is too short.
     """
-    if ttl_s is None:
-        return 0
-    if not 0 < ttl_s < 1e9:
-        raise UsageError(f"a time to live of {ttl_s} s: it must be above 0")
-    return int(ttl_s * 1_000_000)
+    return _in_us(ttl_s, "a time to live")
 
 
 def wait_in_us(wait_s: float | None) -> int | None:
     """Return a time to wait in microseconds; None means for ever. Raises UsageError below 0."""
-    if wait_s is None:
-        return None
-    if not 0 <= wait_s < 1e9:
-        raise UsageError(f"a time to wait of {wait_s} s: it must not be below 0")
-    return int(wait_s * 1_000_000)
+    return None if wait_s is None else duration_in_us(wait_s, "a time to wait")
+
+
+def duration_in_us(duration_s: float, what: str) -> int:
+    """Return a time in microseconds. Raises UsageError, which names `what`, if it is below 0."""
+    return 0 if duration_s == 0 else _in_us(duration_s, what, "not be below 0")
+
+
+def _in_us(time_s: float, what: str, rule: str = "be above 0") -> int:
+    """Return a time that is above 0 in microseconds, at least 1."""
+    try:
+        if 0 < time_s < LONGEST_S:
+            return max(1, int(time_s * 1_000_000))
+    except TypeError:
+        raise UsageError(f"{what} must be a number of seconds, not {time_s!r}") from None
+    if time_s >= LONGEST_S:
+        raise UsageError(f"{what} must be below {LONGEST_S:,} s")
+    raise UsageError(f"{what} of {time_s} s: it must {rule}")
+
+
+def function_or_none(function: T, what: str) -> T:
+    """Return the argument `what`. Raises UsageError unless it can be called or is None."""
+    if function is not None and not callable(function):
+        raise UsageError(f"{what} must be a function, not {type(function).__name__}")
+    return function
+
+
+def node_ids(ids: Iterable[int]) -> tuple[int, ...]:
+    """Return the ids of some nodes. Raises UsageError if they are no list or the like."""
+    if not isinstance(ids, Iterable):
+        raise UsageError(f"the ids of nodes must be a list, not {ids!r}")
+    return tuple(ids)
 
 
 def known_revision(after: int | None) -> int | None:

@@ -1,13 +1,19 @@
 """The callers of an `AsyncClient`. They share its connections and wait in coroutines."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from itertools import count
+from weakref import WeakSet
 
 from raftpi import clock
-from raftpi.client.caller import Caller, CallEvent, ReplyReceived, Steps, T, call_event
+from raftpi.client.caller import Caller, CallEvent, OnPending, ReplyReceived, Steps, T, call_event
 from raftpi.client.connection_events import AsyncConnections, ConnectionEvent, RequestSent
 from raftpi.client.known_nodes import LatestCluster
+from raftpi.client.retries import ClientCall
+from raftpi.client.watch_calls import WatchState, revision_call
+from raftpi.errors import Refused, Timeout, Unavailable
+from raftpi.transport.client_protocol import SuccessReply
 
 # A call looks at the clock at least this often: asyncio's clock stops while the machine sleeps, and
 # `raftpi.clock` does not.
@@ -18,13 +24,16 @@ class SharedConnections:
     """Gives each caller the events of its own requests, and those that concern all.
 
     Invariant: `_callers` has every request id of the calls that are under way, and no other.
+
+    `new_watches` are the watches of the client that have not begun yet.
     """
 
-    def __init__(self, connections: AsyncConnections) -> None:
+    def __init__(self, connections: AsyncConnections, new_watches: WeakSet[WatchState]) -> None:
         """Use these connections from now on, in the running event loop."""
         self._connections = connections
         self._callers: dict[int, AsyncCaller] = {}
         self._ids = count(1)
+        self.new_watches = new_watches
         connections.start(self._report)
 
     def next_id(self, caller: "AsyncCaller") -> int:
@@ -92,10 +101,31 @@ class AsyncCaller(Caller):
     def receive(self, event: CallEvent) -> None:
         """Give this event to the call that is under way."""
         self._events.append(event)
-        self._has_news.set()
+        self.wake()
 
     def wake(self) -> None:
         self._has_news.set()
+
+    def ask_leader(
+        self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
+    ) -> Steps[tuple[SuccessReply, int]]:
+        """See `Caller.ask_leader`. New watches begin first, so they miss nothing after it."""
+        until_us = self.deadline_us(timeout_us)
+        if self._connections.new_watches:
+            yield from self.begin_watches(timeout_us, on_pending)
+            timeout_us = max(0, until_us - self.now_us())
+        return (yield from super().ask_leader(call, timeout_us, on_pending))
+
+    def begin_watches(self, timeout_us: int, on_pending: OnPending | None = None) -> Steps[None]:
+        """Let the new watches of the client begin. Raises Unavailable and Refused."""
+        states = list(self._connections.new_watches)
+        try:
+            reply, _ = yield from super().ask_leader(revision_call(), timeout_us, on_pending)
+        except Timeout as error:  # the call that comes after this one was not sent
+            raise Unavailable(str(error)) from error
+        for state in states:
+            state.begin_after(reply.index)
+            self._connections.new_watches.discard(state)
 
     async def run(self, steps: Steps[T]) -> T:
         """Make a call, and wait until it has ended.
@@ -106,8 +136,7 @@ class AsyncCaller(Caller):
         try:
             until_us = next(steps)
             while True:
-                wait_us = max(0, min(until_us - clock.now_us(), MAX_WAIT_US))
-                timer = asyncio.get_running_loop().call_later(wait_us / 1e6, self._has_news.set)
+                timer = self._wake_at(until_us)
                 try:
                     await self._has_news.wait()
                 finally:
@@ -119,6 +148,69 @@ class AsyncCaller(Caller):
             result: T = end.value
             return result
         finally:
-            steps.close()
-            self._connections.end(self._request_ids)
-            self._request_ids, self._events = [], []
+            self._end(steps)
+
+    def _wake_at(self, until_us: int) -> asyncio.TimerHandle:
+        wait_us = max(0, min(until_us - clock.now_us(), MAX_WAIT_US))
+        return asyncio.get_running_loop().call_later(wait_us / 1e6, self.wake)
+
+    def _end(self, steps: Steps[T]) -> None:
+        steps.close()
+        self._connections.end(self._request_ids)
+        self._request_ids, self._events = [], []
+
+
+class BackgroundCaller(AsyncCaller):
+    """Makes calls in callbacks of the event loop.
+
+    A task would not do: programs cancel all tasks but their own, and go on with their locks.
+    """
+
+    _is_due = False
+    _timer: asyncio.TimerHandle | None = None
+    _steps: Steps[None] | None = None
+
+    def start(self, calls: Iterator[Steps[None]]) -> None:
+        """Make these calls, one after the other. `is_done` is set after the last one."""
+        self.is_done = asyncio.Event()
+        self._calls = calls
+        self._loop = asyncio.get_running_loop()
+        self.wake()
+
+    def wake(self) -> None:
+        if not self._is_due and not self._loop.is_closed():
+            self._is_due = True
+            self._loop.call_soon(self._go_on)
+
+    def _go_on(self) -> None:
+        self._is_due = False
+        if self._timer is not None:
+            self._timer.cancel()
+        events, self._events = self._events, []
+        steps = self._steps or next(self._calls, None)
+        if steps is None:
+            self.is_done.set()
+            return
+        try:
+            until_us = steps.send(events) if self._steps else next(steps)
+        except BaseException as end:
+            self._steps = None
+            self._end(steps)
+            self.wake()
+            if not isinstance(end, StopIteration):
+                raise
+        else:
+            self._steps, self._timer = steps, self._wake_at(until_us)
+
+    def watch_beginnings(self, timeout_us: int) -> Iterator[Steps[None]]:
+        """Yield the calls that let the new watches begin as soon as there is a leader."""
+
+        def begin() -> Steps[None]:
+            try:
+                with suppress(Unavailable):
+                    yield from self.begin_watches(timeout_us)
+            except Refused:  # whoever reads a watch is told so
+                self._connections.new_watches.clear()
+
+        while self._connections.new_watches and not self.is_closing():
+            yield begin()

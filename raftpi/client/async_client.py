@@ -5,24 +5,31 @@ It needs no thread, and no ZeroMQ if it is given other connections, as in a brow
 
 import asyncio
 import builtins
+import inspect
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextlib import suppress
 from os import PathLike
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
+from weakref import WeakSet
 
 from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
 from raftpi.client.arguments import (
+    duration_in_us,
     endpoints_and_key,
+    function_or_none,
     known_revision,
+    node_ids,
     timeout_in_us,
     ttl_in_us,
     wait_in_us,
 )
-from raftpi.client.async_caller import AsyncCaller, SharedConnections
+from raftpi.client.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
 from raftpi.client.caller import Caller, OnPending, Steps
 from raftpi.client.connection_events import AsyncConnections
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
 from raftpi.client.known_nodes import Address, LatestCluster
 from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lock_holder import Workers
 from raftpi.client.locks import AsyncElection, AsyncLease, AsyncLock, LeaseView, lease_id
 from raftpi.client.watch_calls import WatchState
 from raftpi.client.watches import AsyncWatch
@@ -35,7 +42,7 @@ from raftpi.coordination import (
     TransactionCondition,
     TransactionOperation,
 )
-from raftpi.errors import UsageError
+from raftpi.errors import LeaseLost, LockLost, UsageError
 from raftpi.status import EntryTimes, NodeStatus, Offline
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 
@@ -80,10 +87,14 @@ class AsyncClient:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._idle: list[AsyncCaller] = []
         self._busy: set[AsyncCaller] = set()
-        self._is_closing = False
+        self._is_closed = False
         self._latest = LatestCluster()
         self._leases = RenewedLeases()
-        self._lease_task: asyncio.Task[None] | None = None
+        self._lease_caller: BackgroundCaller | None = None
+        self._new_watches: WeakSet[WatchState] = WeakSet()
+        self._watch_caller: BackgroundCaller | None = None
+        # The coroutines of `on_lost` that run. The event loop refers to them only weakly.
+        self._callbacks: set[asyncio.Future[object]] = set()
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -97,14 +108,18 @@ class AsyncClient:
         Calls that other tasks have under way end at once with Timeout or Unavailable. Its leases
         are ended, and so its locks are released. Closing a closed client does nothing.
         """
-        self._is_closing = True
-        for caller in self._busy:
+        self._is_closed = True
+        background = [one for one in (self._watch_caller, self._lease_caller) if one is not None]
+        for caller in (*self._busy, *background):
             caller.wake()
-        while self._busy:  # they end at once
-            await asyncio.sleep(0)
-        self._leases.close()
-        if self._lease_task is not None and not self._lease_task.done():
-            await asyncio.wait((self._lease_task,))
+        try:
+            while self._busy:  # they end at once
+                await asyncio.sleep(0)
+        finally:
+            self._leases.close()
+        if self._loop is asyncio.get_running_loop():
+            for caller in background:
+                await caller.is_done.wait()
         if self._connections is not None:
             self._connections.close()
             self._connections = None
@@ -128,7 +143,7 @@ class AsyncClient:
             to_bytes(value, "value"),
             revision,
             lease_id(lease, ttl_s),
-            ttl_in_us(ttl_s),
+            0 if ttl_s is None else ttl_in_us(ttl_s),
             self._timeout_us,
         )
 
@@ -209,7 +224,22 @@ class AsyncClient:
 
     def _watch(self, prefix: Text, after: int | None, *, locks: bool, exact: bool) -> AsyncWatch:
         name, after = to_bytes(prefix, "prefix"), known_revision(after)
-        return AsyncWatch(self, WatchState(locks=locks, prefix=name, exact=exact, after=after))
+        state = WatchState(locks=locks, prefix=name, exact=exact, after=after)
+        state.least_us = self._timeout_us
+        if after is None:
+            self._new_watches.add(state)
+            # Without an event loop, or in the wrong one, the next call does it or says why not.
+            with suppress(RuntimeError, UsageError):
+                self._begin_watches()
+        return AsyncWatch(self, state)
+
+    def _begin_watches(self) -> None:
+        connections, caller = self._connect(), self._watch_caller
+        if caller is None or caller.is_done.is_set():
+            caller = self._watch_caller = BackgroundCaller(
+                connections, self._endpoints, lambda: self._is_closed, self._latest
+            )
+            caller.start(caller.watch_beginnings(self._timeout_us))
 
     # --- transactions, leases and locks -----------------------------------------------------
 
@@ -241,13 +271,22 @@ class AsyncClient:
     async def renew(self, lease: int) -> None:
         await self._run(lease_calls.renew, lease, self._timeout_us)
 
-    def lease(self, ttl_s: float) -> AsyncLease:
-        return AsyncLease(self, ttl_in_us(ttl_s))
+    def lease(
+        self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None
+    ) -> AsyncLease:
+        return AsyncLease(self, ttl_in_us(ttl_s), self._in_background(on_lost))
 
     def lock(
-        self, name: Text, ttl_s: float = 10.0, *, value: Text = b"", wait_s: float | None = None
+        self,
+        name: Text,
+        ttl_s: float = 10.0,
+        *,
+        value: Text = b"",
+        wait_s: float | None = None,
+        on_lost: Callable[[LockLost], object] | None = None,
     ) -> AsyncLock:
-        return AsyncLock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s))
+        report = self._in_background(on_lost)
+        return AsyncLock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s), report)
 
     def election(self, name: Text, ttl_s: float = 10.0) -> AsyncElection:
         return AsyncElection(self, name, ttl_s)
@@ -284,7 +323,9 @@ class AsyncClient:
         return await self._run(cluster_calls.finish_upgrade, self._timeout_us)
 
     async def identify(self, node: int | str, duration_s: float = 10.0) -> None:
-        await self._run(cluster_calls.identify, node, duration_s, self._timeout_us)
+        await self._run(
+            cluster_calls.identify, node, duration_in_us(duration_s, "a duration"), self._timeout_us
+        )
 
     async def refusal(self, node: int | str) -> str:
         return await self._run(cluster_calls.refusal, node, self._timeout_us)
@@ -308,8 +349,8 @@ class AsyncClient:
     ) -> None:
         faults = FaultRequest(
             request_id=0,
-            blocked_in=tuple(blocked_in),
-            blocked_out=tuple(blocked_out),
+            blocked_in=node_ids(blocked_in),
+            blocked_out=node_ids(blocked_out),
             delay_ms=delay_ms,
             duration_ms=duration_ms,
             loss_percent=loss_percent,
@@ -332,7 +373,7 @@ class AsyncClient:
             caller = self._idle.pop()
         else:
             caller = AsyncCaller(
-                connections, self._endpoints, lambda: self._is_closing, self._latest
+                connections, self._endpoints, lambda: self._is_closed, self._latest
             )
         self._busy.add(caller)
         try:
@@ -342,18 +383,17 @@ class AsyncClient:
             self._idle.append(caller)
 
     def _renewed_leases(self) -> RenewedLeases:
-        """Return the leases of this client. The first call starts the task that renews them."""
-        if self._lease_task is None:
-            leases = self._leases
-            caller = AsyncCaller(
-                self._connect(), self._endpoints, leases.is_interrupted, self._latest
+        """Return the leases of this client. From the first call on, they are renewed."""
+        if self._lease_caller is None:
+            caller = self._lease_caller = BackgroundCaller(
+                self._connect(), self._endpoints, self._leases.is_interrupted, self._latest
             )
-            self._lease_task = asyncio.create_task(_maintain_leases(caller, leases))
+            caller.start(lease_calls.background_calls(caller, self._leases))
         return self._leases
 
     def _connect(self) -> SharedConnections:
         """Return the connections, which the first call starts."""
-        if self._is_closing:
+        if self._is_closed:
             raise UsageError("this client is closed; create a new one")
         loop = asyncio.get_running_loop()
         if self._connections is None:
@@ -363,17 +403,39 @@ class AsyncClient:
                 from raftpi.client.async_sockets import AsyncSockets
 
                 connections = AsyncSockets(self.key)
-            self._connections, self._loop = SharedConnections(connections), loop
+            self._connections = SharedConnections(connections, self._new_watches)
+            self._loop = loop
         elif self._loop is not loop:
             raise UsageError("another event loop uses this client; create one for each")
         return self._connections
 
+    @staticmethod
+    def _workers() -> Workers:
+        """Return the task that runs now, if there is one."""
+        try:
+            task = asyncio.current_task()
+        except RuntimeError:  # a coroutine may be created outside the event loop
+            return ()
+        return () if task is None else (task,)
+
+    def _in_background(self, on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
+        """Return a function that lets the event loop call `on_lost`, and await its result."""
+        if on_lost is None:
+            return None
+        function_or_none(on_lost, "on_lost")
+
+        def call(loss: T) -> None:
+            result = on_lost(loss)
+            if inspect.isawaitable(result):
+                task = asyncio.ensure_future(result)
+                self._callbacks.add(task)
+                task.add_done_callback(self._callbacks.discard)
+
+        def report(loss: T) -> None:
+            if self._loop is not None and not self._loop.is_closed():
+                self._loop.call_soon(call, loss)
+
+        return report
+
     def _in_us(self, timeout_s: float | None) -> int:
         return self._timeout_us if timeout_s is None else timeout_in_us(timeout_s)
-
-
-async def _maintain_leases(caller: AsyncCaller, leases: RenewedLeases) -> None:
-    """Renew leases until the client is closed."""
-    while not leases.is_closed:
-        await caller.run(lease_calls.maintain(caller, leases))
-    await caller.run(lease_calls.finish(caller, leases))

@@ -20,7 +20,7 @@ from raftpi.client.connection_events import (
 )
 from raftpi.client.known_nodes import KnownNodes, LatestCluster
 from raftpi.client.retries import SESSION_ID_BITS, ClientCall, ClientSession, RetryingCall
-from raftpi.errors import ProtocolError
+from raftpi.errors import ProtocolError, UsageError
 from raftpi.transport.client_protocol import (
     Reply,
     Request,
@@ -32,6 +32,8 @@ from raftpi.transport.client_protocol import (
 T = TypeVar("T")
 
 OnPending = Callable[[str], None]
+
+FOREVER_US = 1 << 62
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,6 +108,10 @@ class Caller(ABC):
         """Do the same as `send_frame` for a request that is not packed yet."""
         return self.send_frame(endpoint, request.request_id, pack_request(request), now_us)
 
+    def deadline_us(self, duration_us: int | None) -> int:
+        """Return when a time that begins now is over. None means never."""
+        return FOREVER_US if duration_us is None else self.now_us() + duration_us
+
     def new_session_id(self) -> int:
         """Return a random id that is not 0."""
         return self.random.getrandbits(SESSION_ID_BITS) or 1
@@ -118,6 +124,8 @@ class Caller(ABC):
         `on_pending` is called with the reason for waiting, each time that it changes. Raises
         Refused, Timeout, Unavailable and UsageError.
         """
+        if on_pending is not None and not callable(on_pending):
+            raise UsageError(f"on_pending must be a function, not {type(on_pending).__name__}")
         now_us = self.now_us()
         retrying = RetryingCall(
             call,
@@ -129,6 +137,8 @@ class Caller(ABC):
         )
         last_reason = ""
         while True:
+            if self.is_closing():
+                retrying.give_up("before the client was closed", "the client was closed")
             for send in retrying.advance(now_us):
                 if self.send(send.endpoint, send.request, now_us):
                     retrying.sent(send.request.request_id)
@@ -141,9 +151,8 @@ class Caller(ABC):
                 if reason and reason != last_reason:
                     last_reason = reason
                     on_pending(reason)
-            if self.is_closing():
-                retrying.give_up("before the client was closed", "the client was closed")
-                continue
+                    if self.is_closing():  # or it has forked, and this is the child
+                        continue
             events = yield retrying.next_deadline_us()
             now_us = self.now_us()
             for event in events:

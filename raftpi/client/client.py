@@ -7,12 +7,13 @@ and when to ask again, is decided in `retries.py`. `AsyncClient` shares all of t
 """
 
 import builtins
+import inspect
 import os
 import sys
 import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from os import PathLike
 from types import TracebackType
 from typing import Concatenate, ParamSpec, TypeVar
@@ -20,8 +21,11 @@ from weakref import WeakSet
 
 from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
 from raftpi.client.arguments import (
+    duration_in_us,
     endpoints_and_key,
+    function_or_none,
     known_revision,
+    node_ids,
     timeout_in_us,
     ttl_in_us,
     wait_in_us,
@@ -31,6 +35,7 @@ from raftpi.client.connection import ClusterConnection
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
 from raftpi.client.known_nodes import Address, LatestCluster
 from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lock_holder import Workers
 from raftpi.client.locks import Election, Lease, LeaseView, Lock, lease_id
 from raftpi.client.shared_context import keep_untouched, shared_context
 from raftpi.client.watch_calls import WatchState
@@ -44,7 +49,7 @@ from raftpi.coordination import (
     TransactionCondition,
     TransactionOperation,
 )
-from raftpi.errors import RaftpiError, UsageError
+from raftpi.errors import LeaseLost, LockLost, RaftpiError, UsageError
 from raftpi.status import EntryTimes, NodeStatus, Offline
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 from raftpi.transport.keys import ClientKey
@@ -108,7 +113,7 @@ class Client:
     def _begin(self) -> None:
         """Begin without connections, in a new client or in a child process."""
         self._idle: list[ClusterConnection] = []
-        self._busy: set[ClusterConnection] = set()
+        self._busy: dict[ClusterConnection, int] = {}  # with the id of the thread
         self._leases = RenewedLeases()
         self._lease_thread: threading.Thread | None = None
         # An event instead of a function of this client: the connections must not refer to it, so
@@ -148,17 +153,21 @@ class Client:
         """Close all connections. The client cannot be used afterwards.
 
         Calls that other threads have under way end at once with Timeout or Unavailable. Its leases
-        are ended, and so its locks are released. Closing a closed client does nothing.
+        are ended, and so its locks are released. Closing a closed client does nothing. A signal
+        handler may call this; the call that it has interrupted ends when the handler returns.
         """
         self._closing.set()
         with self._changed:
-            for connection in self._busy:
+            for connection in list(self._busy):
                 connection.wake()
             # A call may be in a function of the user. Then it closes its connection at its end.
-            self._changed.wait_for(lambda: not self._busy, self._timeout_us / 1_000_000)
-            for connection in self._idle:
-                connection.close()
-            self._idle = []
+            own = {threading.get_ident()}
+            self._changed.wait_for(
+                lambda: own.issuperset(self._busy.values()), self._timeout_us / 1_000_000
+            )
+            idle, self._idle = self._idle, []
+            while idle:
+                idle.pop().close()
         self._leases.close()
         thread = self._lease_thread
         # Python may call this from `__del__`: in any thread, or when no other thread runs any more.
@@ -195,7 +204,7 @@ class Client:
             to_bytes(value, "value"),
             revision,
             lease_id(lease, ttl_s),
-            ttl_in_us(ttl_s),
+            0 if ttl_s is None else ttl_in_us(ttl_s),
             self._timeout_us,
         )
 
@@ -410,7 +419,7 @@ class Client:
         """
         self._run(lease_calls.renew, lease, self._timeout_us)
 
-    def lease(self, ttl_s: float) -> Lease:
+    def lease(self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None) -> Lease:
         """Grant a lease, and renew it in the background until it is closed.
 
             with client.lease(10) as lease:
@@ -421,14 +430,22 @@ class Client:
 
         `ttl_s`: at least five times the longest election timeout of the cluster. A shorter time is
         raised to that, see `Lease.ttl_s`.
+        `on_lost`: is called in a new thread as soon as the lease is lost, unless it is closed.
 
         Raises Refused, Timeout, Unavailable and UsageError.
         """
-        leases = self._renewed_leases()
-        return Lease(self, self._run(lease_calls.grant, leases, ttl_in_us(ttl_s), self._timeout_us))
+        ttl_us, report = ttl_in_us(ttl_s), self._in_background(on_lost)
+        trust = self._run(lease_calls.grant, self._renewed_leases(), ttl_us, self._timeout_us)
+        return Lease(self, trust, report)
 
     def lock(
-        self, name: Text, ttl_s: float = 10.0, *, value: Text = b"", wait_s: float | None = None
+        self,
+        name: Text,
+        ttl_s: float = 10.0,
+        *,
+        value: Text = b"",
+        wait_s: float | None = None,
+        on_lost: Callable[[LockLost], object] | None = None,
     ) -> Lock:
         """Return a lock that only one program in the cluster can hold.
 
@@ -438,16 +455,18 @@ class Client:
                     ...
 
         `lock.check()`, and leaving the block, raise LockLost once somebody else may hold the lock.
-        Whoever asked first gets it first.
+        Whoever asked first gets it first. Threads may share the object, as a `threading.Lock`.
 
         `ttl_s`: how long the lock stays taken if this board dies. See `lease`.
         `value`: what others see in `locks`, such as the name of this program.
         `wait_s`: how many seconds to wait while somebody else holds the lock; None means for ever.
+        `on_lost`: is called in a new thread as soon as the lock is lost, unless it is released.
 
         Entering the block raises LockTaken if that time is over, Refused, Timeout, Unavailable and
         UsageError. The lock is not held then.
         """
-        return Lock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s))
+        report = self._in_background(on_lost)
+        return Lock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s), report)
 
     def election(self, name: Text, ttl_s: float = 10.0) -> Election:
         """Return an election, in which one program at a time leads.
@@ -559,7 +578,9 @@ class Client:
         Raises Refused, Timeout, Unavailable if there is no connection to the node, and UsageError
         if there is no such member.
         """
-        self._run(cluster_calls.identify, node, duration_s, self._timeout_us)
+        self._run(
+            cluster_calls.identify, node, duration_in_us(duration_s, "a duration"), self._timeout_us
+        )
 
     def refusal(self, node: int | str) -> str:
         """Return why this node rejects writes now, or "" if it accepts them.
@@ -620,8 +641,8 @@ class Client:
         """
         faults = FaultRequest(
             request_id=0,
-            blocked_in=tuple(blocked_in),
-            blocked_out=tuple(blocked_out),
+            blocked_in=node_ids(blocked_in),
+            blocked_out=node_ids(blocked_out),
             delay_ms=delay_ms,
             duration_ms=duration_ms,
             loss_percent=loss_percent,
@@ -647,6 +668,7 @@ class Client:
     def _watch(self, prefix: Text, after: int | None, *, locks: bool, exact: bool) -> Watch:
         name, after = to_bytes(prefix, "prefix"), known_revision(after)
         state = WatchState(locks=locks, prefix=name, exact=exact, after=after)
+        state.least_us = self._timeout_us
         self._run(watch_calls.start, state, self._timeout_us)
         return Watch(self, state)
 
@@ -664,13 +686,13 @@ class Client:
             if self._closing.is_set():
                 raise UsageError("this client is closed; create a new one")
             closing = self._closing
-            if self._idle:
+            try:
                 connection = self._idle.pop()
-            else:
+            except IndexError:
                 connection = ClusterConnection(
                     shared_context(), self._endpoints, closing.is_set, self.key, self._latest
                 )
-            self._busy.add(connection)
+            self._busy[connection] = threading.get_ident()
         # Any exception but ours interrupts the call, and its session may have a command pending.
         is_usable = False
         try:
@@ -687,7 +709,7 @@ class Client:
 
     def _take_back(self, connection: ClusterConnection, is_usable: bool) -> None:
         with self._changed:
-            self._busy.remove(connection)
+            del self._busy[connection]
             if is_usable and not self._closing.is_set():
                 self._idle.append(connection)
             else:
@@ -714,15 +736,40 @@ class Client:
                 self._lease_thread.start()
         return self._leases
 
+    _new_mutex = staticmethod(threading.RLock)
+
+    @staticmethod
+    def _workers() -> Workers:
+        return (threading.current_thread(),)
+
+    @property
+    def _is_closed(self) -> bool:
+        return self._closing.is_set()
+
+    @staticmethod
+    def _in_background(on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
+        """Return a function that calls `on_lost` in a new thread, so that no renewal waits."""
+        if function_or_none(on_lost, "on_lost") is None:
+            return None
+        if inspect.iscoroutinefunction(on_lost):
+            raise UsageError("on_lost is a coroutine function, which only AsyncClient can run")
+
+        def report(loss: T) -> None:
+            thread = threading.Thread(target=on_lost, args=(loss,), name="raftpi on_lost")
+            thread.daemon = False  # it may switch something off
+            with suppress(RuntimeError):  # Python is ending
+                thread.start()
+
+        return report
+
     def _in_us(self, timeout_s: float | None) -> int:
         return self._timeout_us if timeout_s is None else timeout_in_us(timeout_s)
 
 
 def _maintain_leases(connection: ClusterConnection, leases: RenewedLeases) -> None:
     """Renew leases until the client is closed. Runs in a thread, which does not know the client."""
-    while not leases.is_closed:
-        connection.run(lease_calls.maintain(connection, leases))
-    connection.run(lease_calls.finish(connection, leases))
+    for steps in lease_calls.background_calls(connection, leases):
+        connection.run(steps)
     connection.close()
 
 

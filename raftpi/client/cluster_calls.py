@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.known_nodes import Address, KnownNodes, no_reply_problem, parse_endpoints
-from raftpi.client.retries import MembershipCall, PlainCall, ReadCall, TransferCall
+from raftpi.client.retries import MembershipCall, PlainCall, ReadCall, TransferCall, checked
 from raftpi.command import Delete, Get, Stamp, pack_command
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
@@ -104,6 +104,7 @@ def timeline(caller: Caller, index: int, timeout_us: int) -> Steps[tuple[EntryTi
     first question, because the connection is open then. Its answer is assumed to be from the middle
     between request and reply; `doubt_us` is half of that time.
     """
+    checked(EntryTimesRequest(request_id=0, index=index))
     running = _Timeline(caller, index, caller.now_us() + timeout_us)
     running.ask_new_endpoints()
     while running.open and (replies := (yield from caller.replies(running.until_us))):
@@ -204,9 +205,9 @@ def _leader_status(caller: Caller, until_us: int) -> Steps[NodeStatus]:
     return unpack_status(reply.body)
 
 
-def identify(caller: Caller, node: int | str, duration_s: float, timeout_us: int) -> Steps[None]:
+def identify(caller: Caller, node: int | str, duration_us: int, timeout_us: int) -> Steps[None]:
     """Flash the status LED of a board white."""
-    request = IdentifyRequest(request_id=0, duration_ms=int(duration_s * 1000))
+    request = IdentifyRequest(request_id=0, duration_ms=duration_us // 1000)
     yield from ask_node(caller, node, request, timeout_us)
 
 
@@ -292,7 +293,7 @@ def _ask(
     until_us: int,
     timeout_us: int,
 ) -> Steps[SuccessReply]:
-    request = replace(request, request_id=caller.next_id())
+    request = checked(replace(request, request_id=caller.next_id()))
     caller.send(endpoint, request, caller.now_us())
     while replies := (yield from caller.replies(until_us)):
         for where, reply in replies:

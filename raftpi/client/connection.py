@@ -564,13 +564,15 @@ class ClusterConnection(Caller):
 
 
 class _Wakeup:
-    """Ends the waiting of another thread, whose poller watches `fd`."""
+    """Ends the waiting of a thread, whose poller watches `fd`."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        # Reentrant, because a signal handler may call `set` in the middle of another method.
+        self._lock = threading.RLock()
         self._is_set = False
         self._is_closed = False
         self.fd, self._signal_fd = os.pipe()
+        os.set_blocking(self.fd, False)
 
     def set(self) -> None:
         """Make `fd` readable, unless it is closed."""
@@ -582,8 +584,9 @@ class _Wakeup:
     def clear(self) -> None:
         if self._is_set:
             with self._lock:
+                with suppress(BlockingIOError):  # KeyboardInterrupt has interrupted `set`
+                    os.read(self.fd, 64)
                 self._is_set = False
-                os.read(self.fd, 1)
 
     def close(self) -> None:
         with self._lock:

@@ -3,7 +3,7 @@
 Nothing here uses the network.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
@@ -131,7 +131,7 @@ def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
     A single text may hold several, separated by commas. Raises UsageError if one is not valid.
     """
     texts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
-    parsed = tuple(dict.fromkeys(_parse(text) for text in texts))
+    parsed = tuple(dict.fromkeys(map(_parse, texts if isinstance(texts, Iterable) else [texts])))
     if not parsed:
         raise UsageError("no endpoints: give at least one, like tcp://127.0.0.1:7201")
     return parsed

@@ -1,18 +1,19 @@
 """Transactions, leases and locks: what `Client` and `AsyncClient` send for them.
 
-`RenewedLeases` are the leases of one client. One thread or task renews them all, by calling
-`maintain` again and again. The functions are calls as `caller.py` describes them.
+`RenewedLeases` are the leases of one client. The client renews them all, by making the
+calls of `background_calls`. The functions are calls as `caller.py` describes them.
 """
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from weakref import WeakSet
 
-from raftpi.client.caller import Caller, OnPending, ReplyReceived, Steps
+from raftpi.client.caller import FOREVER_US, Caller, OnPending, ReplyReceived, Steps
 from raftpi.client.key_value_calls import PAGE_COUNT, commit, list_page
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
 from raftpi.client.retries import PlainCall
-from raftpi.client.watch_calls import FOREVER_US, WatchState, next_event
+from raftpi.client.watch_calls import WatchState, next_event
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
     Changed,
@@ -28,7 +29,15 @@ from raftpi.coordination import (
     TransactionCondition,
     TransactionOperation,
 )
-from raftpi.errors import LeaseLost, LockTaken, RaftpiError, Refused, Timeout, Unavailable
+from raftpi.errors import (
+    LeaseLost,
+    LockTaken,
+    RaftpiError,
+    Refused,
+    Timeout,
+    Unavailable,
+    UsageError,
+)
 from raftpi.transport.client_protocol import (
     DiscoverReply,
     DiscoverRequest,
@@ -47,6 +56,7 @@ CLOSING_US = 500_000
 REUSE_PERCENT = 50
 # A transaction that deletes keys one by one has at most this many bytes of keys.
 DELETED_BYTES = 64 * 1024
+CLIENT_CLOSED = "the client is closed"
 # What a leader of the first release answers to the commands here. It looks at their first fields
 # before it looks at their code.
 _NOT_UNDERSTOOD = ("unknown command code", "malformed command")
@@ -94,6 +104,8 @@ def transaction(
     timeout_us: int,
 ) -> Steps[int]:
     """Run a transaction. Return its revision, or 0 if a condition does not hold."""
+    if not isinstance(operations, Iterable) or not isinstance(conditions, Iterable):
+        raise UsageError("the operations and the conditions of a transaction must be lists")
     command = Transaction(
         conditions=tuple(conditions),
         operations=tuple(operations),
@@ -166,8 +178,7 @@ def renew(caller: Caller, lease: int, timeout_us: int) -> Steps[None]:
 class RenewedLeases:
     """The leases that a client renews in the background, and those that it ends there.
 
-    A thread or task calls `maintain` until `is_closed`, then `finish`. The other methods may be
-    called from any thread, and do not wait.
+    The methods may be called from any thread, and do not wait.
 
     Invariant: a lease is renewed from its grant on, until it is lost or `end` or `keep` is called.
     """
@@ -192,18 +203,36 @@ class RenewedLeases:
         renewed = list(self.renewed.values())
         for trust in renewed:
             if not trust.is_trusted(now_us):
-                self.renewed.pop(trust.lease, None)
+                self.stop_renewing(trust)
         return [trust for trust in renewed if not trust.loss]
 
     def add(self, trust: LeaseTrust) -> None:
         """Renew this lease from now on."""
         self.renewed[trust.lease] = trust
+        if self.is_closed:
+            self.end(trust, CLIENT_CLOSED)
         self.wake()
+
+    def stop_renewing(self, trust: LeaseTrust) -> None:
+        """Renew this lease no longer, and tell its listeners."""
+        self.renewed.pop(trust.lease, None)
+        with suppress(IndexError):  # another thread may take the last one
+            while trust.listeners:
+                trust.listeners.pop(0)()
+
+    def listen(self, trust: LeaseTrust, listener: Callable[[], None]) -> None:
+        """Call `listener` once, when this lease is lost or ended, or its lock is released.
+
+        It must not wait, because the other leases are not renewed meanwhile.
+        """
+        trust.listeners.append(listener)
+        if trust.loss:
+            self.stop_renewing(trust)
 
     def end(self, trust: LeaseTrust, why: str) -> None:
         """Stop to trust a lease, and end it in the background."""
         trust.give_up(why)
-        self.renewed.pop(trust.lease, None)
+        self.stop_renewing(trust)
         self.ending[trust.lease] = trust
         self.wake()
 
@@ -212,7 +241,7 @@ class RenewedLeases:
 
         `ttl_us` is the time to live that was requested for it.
         """
-        self.renewed.pop(trust.lease, None)
+        self.stop_renewing(trust)
         for lease, (_, kept) in list(self._kept.items()):
             if not kept.is_trusted(now_us):
                 self._kept.pop(lease, None)
@@ -230,13 +259,14 @@ class RenewedLeases:
     def close(self) -> None:
         """Stop to trust all leases. They are ended in the background, which stops then."""
         for trust in list(self.renewed.values()):
-            self.end(trust, "the client is closed")
+            self.end(trust, CLIENT_CLOSED)
         self.is_closed = True
         self.wake()
 
     def forget(self) -> None:
         """Stop to trust all leases after a fork, but do not end them."""
         for trust in (*self.renewed.values(), *(kept[1] for kept in self._kept.values())):
+            trust.listeners.clear()
             trust.give_up("it belongs to the process from which this one was forked")
         self.is_closed = True
 
@@ -258,11 +288,18 @@ def _do_nothing() -> None:
     pass
 
 
+def background_calls(caller: Caller, leases: RenewedLeases) -> Iterator[Steps[None]]:
+    """Yield the calls that renew the leases of a client, and end them when it is closed."""
+    while not leases.is_closed:
+        yield maintain(caller, leases)
+    yield finish(caller, leases)
+
+
 def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     """Wait until something is due: renew leases, or end one."""
     leases.wake = caller.wake
     now_us = caller.now_us()
-    next_us = min((trust.next_renewal_us for trust in leases.trusted(now_us)), default=FOREVER_US)
+    next_us = min((trust.due_us for trust in leases.trusted(now_us)), default=FOREVER_US)
     if next_us <= now_us:
         yield from _renew(caller, leases)
     elif leases.ending:
@@ -307,7 +344,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
                 trust.renewal_sent(request_id, now_us)
                 request = RenewRequest(request_id=request_id, lease=trust.lease)
                 caller.send(endpoint, request, now_us)
-        for event in (yield min((trust.next_renewal_us for trust in trusted), default=now_us)):
+        for event in (yield min((trust.due_us for trust in trusted), default=now_us)):
             if isinstance(event, ReplyReceived) and event.reply is not None:
                 _take_answer(caller, leases, sent, event.endpoint, event.reply)
 
@@ -364,13 +401,37 @@ def grant(caller: Caller, leases: RenewedLeases, ttl_us: int, timeout_us: int) -
 def end(caller: Caller, leases: RenewedLeases, trust: LeaseTrust, timeout_us: int) -> Steps[None]:
     """End a lease. If there is no answer in time, that goes on in the background."""
     trust.give_up("it is closed")
-    leases.renewed.pop(trust.lease, None)
+    leases.stop_renewing(trust)
     is_done = False
     try:
         is_done = yield from _try(caller, EndLease(lease=trust.lease), timeout_us)
     finally:
         if not is_done:
             leases.end(trust, "")
+
+
+def wait_for_loss(
+    caller: Caller,
+    leases: RenewedLeases,
+    trust: LeaseTrust,
+    is_held: Callable[[], bool],
+    timeout_us: int | None,
+) -> Steps[bool]:
+    """Wait as long as a lease or its lock `is_held`. Return False if the time is over before."""
+    until_us = caller.deadline_us(timeout_us)
+    leases.listen(trust, caller.wake)
+    try:
+        while is_held():
+            if caller.is_closing():
+                leases.end(trust, CLIENT_CLOSED)
+            elif caller.now_us() >= until_us:
+                return False
+            else:
+                yield min(until_us, trust.trusted_until_us)
+    finally:
+        with suppress(ValueError):
+            trust.listeners.remove(caller.wake)
+    return True
 
 
 def acquire(
@@ -381,20 +442,22 @@ def acquire(
     ttl_us: int,
     wait_us: int | None,
     timeout_us: int,
+    on_claim: Callable[[LockClaim], None] | None = None,
 ) -> Steps[LockClaim]:
     """Wait until a lock is granted, at most `wait_us` if others hold it.
 
-    `timeout_us` limits the time until the cluster has first answered. Raises LockTaken.
+    `timeout_us` limits the time until the cluster has first answered. `on_claim` is called with
+    each request for the lock before it is sent. Raises LockTaken, after the queue was left.
     """
-    began_us = caller.now_us()
-    until_us = FOREVER_US if wait_us is None else began_us + wait_us
-    answer_us = began_us + timeout_us
+    until_us, answer_us = caller.deadline_us(wait_us), caller.deadline_us(timeout_us)
     while True:
         trust = leases.reuse(ttl_us, caller.now_us())
         if trust is None:
             trust = yield from grant(caller, leases, ttl_us, answer_us - caller.now_us())
         claim = LockClaim(name, trust, value)
-        is_held = False
+        if on_claim is not None:
+            on_claim(claim)
+        is_held = is_late = False
         try:
             result = yield from run_command(
                 caller, claim.command(), max(0, answer_us - caller.now_us())
@@ -403,13 +466,16 @@ def acquire(
                 claim.requested(result)
                 yield from _wait_for_grant(caller, claim, until_us)
             is_held = claim.is_held(caller.now_us())
+            is_late = isinstance(result, LockRequested) and caller.now_us() >= until_us
         finally:
-            if not is_held:
+            if not is_held and not is_late:
                 claim.release()
                 leases.end(trust, "the lock was not granted in time")
         if is_held:
             return claim
-        if isinstance(result, LockRequested) and caller.now_us() >= until_us:
+        if is_late:
+            # Not in the background: meanwhile it could get the lock, and others would see that.
+            yield from release(caller, leases, claim, ttl_us, timeout_us)
             readable = name.decode(errors="backslashreplace")
             raise LockTaken(f"somebody else holds the lock {readable}")
         # The lease has ended, and the place in the queue is lost, too. Another one begins.
@@ -417,7 +483,10 @@ def acquire(
 
 
 def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[None]:
-    """Follow the lock until it is granted, the lease is lost or the time is over."""
+    """Follow the lock until it is granted, the lease is lost or the time is over.
+
+    Raises Unavailable if the client is closed.
+    """
     watch = WatchState(
         locks=True,
         prefix=claim.name,
@@ -430,6 +499,8 @@ def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[No
     # If it hangs, that must not take much longer than the leases of others live.
     watch.wait_us = min(watch.wait_us, claim.lease.ttl_us // 4)
     while claim.is_waiting:
+        if caller.is_closing():
+            raise Unavailable("the client was closed")
         now_us = caller.now_us()
         left_us = min(claim.lease.left_us(now_us), until_us - now_us)
         if left_us <= 0:
@@ -442,14 +513,14 @@ def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[No
 def release(
     caller: Caller, leases: RenewedLeases, claim: LockClaim, ttl_us: int, timeout_us: int
 ) -> Steps[None]:
-    """Release a lock that is held. If there is no answer in time, its lease is ended later.
+    """Release a lock, or leave its queue. If there is no answer in time, its lease is ended later.
 
     `ttl_us` is the time to live that was requested for the lock.
     """
     # Afterwards it ends by itself.
     timeout_us = min(timeout_us, claim.lease.left_us(caller.now_us()))
     unlock = claim.release()
-    assert unlock is not None, "a lock that is held was requested"
+    assert unlock is not None, "the request for the lock was answered"
     is_done = False
     try:
         result = yield from run_command(caller, unlock, timeout_us, may_repeat=True)

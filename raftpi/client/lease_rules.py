@@ -10,6 +10,8 @@ Nothing here reads a clock or sends anything. The caller passes the time in, in 
 same code.
 """
 
+from collections.abc import Callable
+
 from raftpi.coordination import Lock, LockRequested, LockState, Unlock
 
 TRUSTED_PERCENT = 90
@@ -23,7 +25,7 @@ class LeaseTrust:
     """How long a client trusts one lease.
 
     `loss` says why it is not trusted any more, or is "". `is_confirmed` is False while the latest
-    renewal has no answer.
+    renewal has no answer. `listeners` are those of `RenewedLeases.listen`.
 
     Invariant: a lease that was found to be lost, or was given up, is never trusted again. One
     thread may report renewals while others ask `is_trusted`.
@@ -37,7 +39,13 @@ class LeaseTrust:
         self.next_renewal_us = sent_us + ttl_us // RENEWALS_PER_TTL
         self.loss = ""
         self.is_confirmed = True
+        self.listeners: list[Callable[[], None]] = []
         self._sent_us: dict[int, int] = {}
+
+    @property
+    def due_us(self) -> int:
+        """When the lease must be renewed next, or is lost if that comes first."""
+        return min(self.next_renewal_us, self.trusted_until_us)
 
     def is_trusted(self, now_us: int) -> bool:
         """Return whether nobody else can have what belongs to this lease."""

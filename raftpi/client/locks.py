@@ -1,22 +1,34 @@
 """Leases, locks and elections as programs use them: for `Client`, and for `AsyncClient`.
 
-What they send is in `lease_calls.py`, and when they trust a lease in `lease_rules.py`.
+What they send is in `lease_calls.py`, when they trust a lease in `lease_rules.py`, and which thread
+or task has a lock in `lock_holder.py`.
 """
 
-from collections.abc import AsyncIterator, Generator, Iterator, Sequence
+import inspect
+import sys
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from raftpi import clock
-from raftpi.client import lease_calls, watch_calls
+from raftpi.client import lease_calls, lock_holder, watch_calls
+from raftpi.client.arguments import ttl_in_us, wait_in_us
 from raftpi.client.key_value_calls import Text, to_bytes
-from raftpi.client.lease_rules import LeaseTrust, LockClaim
+from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lease_rules import LeaseTrust
+from raftpi.client.lock_holder import LockHolder, NewMutex, Workers
+from raftpi.client.watch_calls import WatchEvent, WatchState
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
 
 if TYPE_CHECKING:
     from raftpi.client.async_client import AsyncClient
     from raftpi.client.client import Client
+
+T = TypeVar("T")
+
+_NOT_GIVEN: Any = object()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,6 +50,7 @@ class LeaseView:
     """
 
     _trust: LeaseTrust | None = None
+    _listener: Callable[[], None] | None = None
     _is_closed = False
 
     @property
@@ -62,12 +75,37 @@ class LeaseView:
         """Raise LeaseLost if the lease has ended, or may end soon without being renewed."""
         trust = self._held_trust()
         if not trust.is_trusted(clock.now_us()):
-            raise LeaseLost(f"the lease {trust.lease} is lost: {trust.loss}")
+            raise _loss_of(trust)
+
+    def _accept(
+        self, trust: LeaseTrust, leases: RenewedLeases, on_lost: Callable[[LeaseLost], None] | None
+    ) -> None:
+        if self._trust is not None:  # two tasks have awaited it at the same time
+            leases.end(trust, "it is closed")
+            return
+        self._trust = trust
+        if on_lost is not None:
+            self._listener = lambda: on_lost(_loss_of(trust))
+            leases.listen(trust, self._listener)
+
+    def _close(self) -> bool:
+        """Note that the program has closed the lease. Return whether the cluster must be told."""
+        self._is_closed = True
+        if not self.is_held:
+            return False
+        if self._listener is not None:
+            with suppress(ValueError):
+                self._held_trust().listeners.remove(self._listener)
+        return True
 
     def _held_trust(self) -> LeaseTrust:
         if self._trust is None:
             raise UsageError("the lease is not granted yet: use `await`, or `async with`")
         return self._trust
+
+
+def _loss_of(trust: LeaseTrust) -> LeaseLost:
+    return LeaseLost(f"the lease {trust.lease} is lost: {trust.loss}")
 
 
 class Lease(LeaseView):
@@ -77,9 +115,14 @@ class Lease(LeaseView):
     lost before.
     """
 
-    def __init__(self, client: "Client", trust: LeaseTrust) -> None:
+    def __init__(
+        self,
+        client: "Client",
+        trust: LeaseTrust,
+        on_lost: Callable[[LeaseLost], None] | None = None,
+    ) -> None:
         self._client = client
-        self._trust = trust
+        self._accept(trust, client._leases, on_lost)
 
     def __enter__(self) -> "Lease":
         return self
@@ -97,11 +140,13 @@ class Lease(LeaseView):
         If the cluster does not answer in time, this goes on in the background.
         """
         client = self._client
-        self._is_closed = True
-        if self.is_held:
-            client._run(
-                lease_calls.end, client._renewed_leases(), self._held_trust(), client._timeout_us
-            )
+        if self._close():
+            with suppress(UsageError):  # the client is being closed, and that ends the lease
+                client._run(lease_calls.end, client._leases, self._held_trust(), client._timeout_us)
+
+    def wait_lost(self, timeout_s: float | None = None) -> bool:
+        """Wait until the lease is lost or closed. Return False if `timeout_s` is over before."""
+        return _wait_lost(self._client, self._held_trust(), lambda: self.is_held, timeout_s)
 
 
 class AsyncLease(LeaseView):
@@ -113,16 +158,20 @@ class AsyncLease(LeaseView):
     `lease = await client.lease(10)` grants it without a block.
     """
 
-    def __init__(self, client: "AsyncClient", ttl_us: int) -> None:
+    def __init__(
+        self, client: "AsyncClient", ttl_us: int, on_lost: Callable[[LeaseLost], None] | None = None
+    ) -> None:
         self._client = client
         self._ttl_us = ttl_us
+        self._on_lost = on_lost
 
     def __await__(self) -> "Generator[object, None, AsyncLease]":
         if self._trust is None:
             client = self._client
-            self._trust = yield from client._run(
+            trust = yield from client._run(
                 lease_calls.grant, client._renewed_leases(), self._ttl_us, client._timeout_us
             ).__await__()
+            self._accept(trust, client._leases, self._on_lost)
         return self
 
     async def __aenter__(self) -> "AsyncLease":
@@ -138,11 +187,34 @@ class AsyncLease(LeaseView):
     async def close(self) -> None:
         """See `Lease.close`."""
         client = self._client
-        self._is_closed = True
-        if self.is_held:
+        if self._close() and not client._is_closed:
             await client._run(
-                lease_calls.end, client._renewed_leases(), self._held_trust(), client._timeout_us
+                lease_calls.end, client._leases, self._held_trust(), client._timeout_us
             )
+
+    async def wait_lost(self, timeout_s: float | None = None) -> bool:
+        """See `Lease.wait_lost`."""
+        trust = self._held_trust()
+        return await _await_lost(self._client, trust, lambda: self.is_held, timeout_s)
+
+
+def _wait_lost(
+    client: "Client", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
+) -> bool:
+    timeout_us = wait_in_us(timeout_s)
+    try:
+        return client._run(lease_calls.wait_for_loss, client._leases, trust, is_held, timeout_us)
+    except UsageError:  # the client is closed
+        return True
+
+
+async def _await_lost(
+    client: "AsyncClient", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
+) -> bool:
+    timeout_us = wait_in_us(timeout_s)
+    return client._is_closed or await client._run(
+        lease_calls.wait_for_loss, client._leases, trust, is_held, timeout_us
+    )
 
 
 # --- locks ------------------------------------------------------------------------------------
@@ -155,35 +227,38 @@ class LockView:
     and stays the same after it is lost.
     """
 
-    def __init__(self, name: Text, ttl_us: int, value: Text, wait_us: int | None) -> None:
+    def __init__(
+        self,
+        name: Text,
+        ttl_us: int,
+        value: Text,
+        wait_us: int | None,
+        on_lost: Callable[[LockLost], None] | None = None,
+        new_mutex: NewMutex = nullcontext,
+    ) -> None:
         self.name = to_bytes(name, "name")
-        self.token = 0
-        self._ttl_us = ttl_us
-        self._value = to_bytes(value, "value")
-        self._wait_us = wait_us
-        self._claim: LockClaim | None = None
+        value = to_bytes(value, "value")
+        self._holder = LockHolder(self.name, value, ttl_us, wait_us, on_lost, new_mutex)
+
+    @property
+    def token(self) -> int:
+        return self._holder.token
 
     @property
     def ttl_s(self) -> float:
         """The time to live of the lock: the longest time that it stays taken if this board dies."""
-        return (self._ttl_us if self._claim is None else self._claim.lease.ttl_us) / 1_000_000
+        claim = self._holder.claim
+        return (self._holder.ttl_us if claim is None else claim.lease.ttl_us) / 1_000_000
 
     @property
     def left_s(self) -> float:
         """How many seconds the lock is still held if the cluster does not answer any more, or 0."""
-        claim = self._claim
-        if claim is None or not claim.token:
-            return 0.0
-        return claim.lease.left_us(clock.now_us()) / 1_000_000
+        return self._holder.left_us(clock.now_us()) / 1_000_000
 
     @property
     def is_held(self) -> bool:
         """Whether nobody else can hold the lock now."""
         return self.left_s > 0
-
-    @property
-    def _is_released(self) -> bool:
-        return self._claim is None or not self._claim.token
 
     @property
     def condition(self) -> LockIsHeld:
@@ -192,18 +267,11 @@ class LockView:
 
     def check(self) -> None:
         """Raise LockLost if somebody else may hold the lock now, or if it is released."""
-        if not self.is_held:
-            why = "it is not acquired" if self._claim is None else self._claim.lease.loss
-            name = self.name.decode(errors="backslashreplace")
-            raise LockLost(f"the lock {name} is lost: {why or 'it is released'}")
+        self._holder.check(clock.now_us())
 
-    def _accept(self, claim: LockClaim) -> None:
-        self._claim, self.token = claim, claim.token
-
-    def _require_free(self) -> None:
-        """Raise UsageError if the lock is held."""
-        if self.is_held:
-            raise UsageError("this lock is acquired already; create another one to wait for it")
+    def _check_at_exit(self, kind: type[BaseException] | None) -> None:
+        if kind is None and not self._holder.is_released:
+            self.check()
 
 
 class Lock(LockView):
@@ -214,147 +282,190 @@ class Lock(LockView):
                 lock.check()
                 ...
 
-    `check()` and leaving the block raise LockLost once somebody else may hold the lock.
+    `check()` and leaving the block raise LockLost once somebody else may hold the lock. Afterwards
+    the object can be acquired again. Threads may share it: one is inside, and the others wait.
     """
 
     def __init__(
-        self, client: "Client", name: Text, ttl_us: int, value: Text, wait_us: int | None
+        self,
+        client: "Client",
+        name: Text,
+        ttl_us: int,
+        value: Text,
+        wait_us: int | None,
+        on_lost: Callable[[LockLost], None] | None = None,
     ) -> None:
-        super().__init__(name, ttl_us, value, wait_us)
+        super().__init__(name, ttl_us, value, wait_us, on_lost, client._new_mutex)
         self._client = client
 
     def __enter__(self) -> "Lock":
-        if self._is_released:
-            self.acquire()
-        self.check()  # `Election.stand` has acquired it before
+        self._acquire(enters=True)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            if kind is None and not self._is_released:
-                self.check()
+            self._check_at_exit(kind)
         finally:
-            self.release()
+            self._release(leaves=True)
 
-    def acquire(self) -> None:
-        """Wait until this lock is held.
+    def acquire(self) -> bool:
+        """Wait until this lock is held, and return True.
 
         Raises LockTaken if somebody else holds it for longer than `wait_s`, Unavailable if the
-        cluster cannot grant it in that time, Refused and UsageError.
+        cluster cannot grant it in that time, Refused, and UsageError if this thread holds it.
         """
-        self._require_free()
-        client = self._client
-        self._accept(
-            client._run(
-                lease_calls.acquire,
-                client._renewed_leases(),
-                self.name,
-                self._value,
-                self._ttl_us,
-                self._wait_us,
-                client._timeout_us,
-            )
-        )
+        self._acquire(enters=False)
+        return True
 
     def release(self) -> None:
-        """Release the lock. Do nothing if it is not held.
+        """Release the lock. Any thread may do this. Do nothing if it is not held.
 
         If the cluster does not answer in time, this goes on in the background.
         """
-        client = self._client
-        if self._claim is not None and self.is_held:
+        self._release(leaves=False)
+
+    def wait_lost(self, timeout_s: float | None = None) -> bool:
+        """Wait until the lock is lost or released. Return False if `timeout_s` is over before."""
+        claim = self._holder.claim
+        return claim is None or _wait_lost(
+            self._client, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
+        )
+
+    def _acquire(self, *, enters: bool) -> None:
+        client, workers = self._client, self._client._workers()
+        leases = client._renewed_leases()
+        client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+
+    def _release(self, *, leaves: bool) -> None:
+        client, workers = self._client, self._client._workers()
+        with suppress(UsageError):  # the client is closed, and that has released the lock
             client._run(
-                lease_calls.release,
-                client._renewed_leases(),
-                self._claim,
-                self._ttl_us,
-                client._timeout_us,
+                self._holder.release, client._leases, workers, client._timeout_us, leaves=leaves
             )
 
 
 class AsyncLock(LockView):
-    """What `AsyncClient.lock` returns: the same as `Lock`, for asyncio.
+    """What `AsyncClient.lock` returns: the same as `Lock`, for asyncio. Tasks may share it.
 
     async with client.lock("heater") as lock:
         lock.check()
     """
 
     def __init__(
-        self, client: "AsyncClient", name: Text, ttl_us: int, value: Text, wait_us: int | None
+        self,
+        client: "AsyncClient",
+        name: Text,
+        ttl_us: int,
+        value: Text,
+        wait_us: int | None,
+        on_lost: Callable[[LockLost], None] | None = None,
     ) -> None:
-        super().__init__(name, ttl_us, value, wait_us)
+        super().__init__(name, ttl_us, value, wait_us, on_lost)
         self._client = client
 
     async def __aenter__(self) -> "AsyncLock":
-        if self._is_released:
-            await self.acquire()
-        self.check()  # `AsyncElection.stand` has acquired it before
+        await self._acquire((), enters=True)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            if kind is None and not self._is_released:
-                self.check()
+            self._check_at_exit(kind)
         finally:
-            await self.release()
+            await self._release(leaves=True)
 
-    async def acquire(self) -> None:
-        """See `Lock.acquire`. If the task is cancelled, the lock is released in the background."""
-        self._require_free()
-        client = self._client
-        self._accept(
-            await client._run(
-                lease_calls.acquire,
-                client._renewed_leases(),
-                self.name,
-                self._value,
-                self._ttl_us,
-                self._wait_us,
-                client._timeout_us,
-            )
-        )
+    def acquire(self) -> Coroutine[Any, Any, bool]:
+        """See `Lock.acquire`. If the task is cancelled, the lock is released in the background.
+
+        The lock belongs to the task that calls this, also if another task runs the coroutine, as
+        in `asyncio.wait_for(lock.acquire(), 5)`.
+        """
+        return self._acquire(self._client._workers(), enters=False)
+
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(acquire)
 
     async def release(self) -> None:
         """See `Lock.release`."""
+        await self._release(leaves=False)
+
+    async def wait_lost(self, timeout_s: float | None = None) -> bool:
+        """See `Lock.wait_lost`."""
+        claim = self._holder.claim
+        return claim is None or await _await_lost(
+            self._client, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
+        )
+
+    async def _acquire(self, creators: Workers, *, enters: bool) -> bool:
         client = self._client
-        if self._claim is not None and self.is_held:
+        leases, workers = client._renewed_leases(), client._workers() + creators
+        await client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+        return True
+
+    async def _release(self, *, leaves: bool) -> None:
+        client = self._client
+        if not client._is_closed:
+            workers = client._workers()
             await client._run(
-                lease_calls.release,
-                client._renewed_leases(),
-                self._claim,
-                self._ttl_us,
-                client._timeout_us,
+                self._holder.release, client._leases, workers, client._timeout_us, leaves=leaves
             )
 
 
 # --- elections --------------------------------------------------------------------------------
 
 
-class Election:
+class ElectionView:
+    """What is common to `Election` and `AsyncElection`."""
+
+    def __init__(self, name: Text, ttl_s: float) -> None:
+        ttl_in_us(ttl_s)
+        self._name = to_bytes(name, "name")
+        self._ttl_s = ttl_s
+        # Of each `stand` that waits or leads.
+        self._holders: list[LockHolder] = []
+
+    def _add(self, lock: LockView, workers: Workers) -> None:
+        """Let `resign` know this lock. Raises UsageError if these workers lead already."""
+        for holder in list(self._holders):
+            if holder.is_held_by(workers, clock.now_us()):
+                raise UsageError("this program leads already")
+            if not holder.is_in_use:
+                with suppress(ValueError):  # another thread has removed it
+                    self._holders.remove(holder)
+        lock._holder.is_candidate = True
+        self._holders.append(lock._holder)
+
+
+class Election(ElectionView):
     """An election: whoever holds its lock leads. `Client.election` creates it."""
 
     def __init__(self, client: "Client", name: Text, ttl_s: float) -> None:
+        super().__init__(name, ttl_s)
         self._client = client
-        self._name = to_bytes(name, "name")
-        self._ttl_s = ttl_s
-        self._lock: Lock | None = None
 
-    def stand(self, value: Text, wait_s: float | None = None) -> Lock:
+    def stand(
+        self,
+        value: Text,
+        wait_s: float | None = None,
+        *,
+        on_lost: Callable[[LockLost], object] | None = None,
+    ) -> Lock:
         """Wait until this program leads, and return the lock that it leads with.
 
         `value`: what `leader` and `observe` show to others, such as the name of this board.
-        `wait_s`, exceptions: see `Client.lock`.
+        `wait_s`, `on_lost`, exceptions: see `Client.lock`. LockTaken is also raised after `resign`.
         """
-        if self._lock is not None and self._lock.is_held:
-            raise UsageError("this program leads already")
-        self._lock = self._client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s)
-        self._lock.acquire()
-        return self._lock
+        lock = self._client.lock(
+            self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost
+        )
+        self._add(lock, self._client._workers())
+        lock.acquire()
+        return lock
 
     def resign(self) -> None:
-        """Let somebody else lead. Do nothing if this program does not lead."""
-        if self._lock is not None:
-            self._lock.release()
+        """Let somebody else lead, and end each `stand` of this object that waits."""
+        client = self._client
+        with suppress(UsageError):  # the client is closed, and that has released the lock
+            client._run(lock_holder.resign, client._leases, list(self._holders), client._timeout_us)
 
     def leader(self) -> Leader | None:
         """Return who leads now, or None."""
@@ -364,39 +475,52 @@ class Election:
             )
         )
 
-    def observe(self) -> Iterator[Leader | None]:
-        """Yield who leads now, and then every change."""
-        is_first = True
-        last: Leader | None = None
+    @overload
+    def observe(self) -> Iterator[Leader | None]: ...
+    @overload
+    def observe(self, *, unknown: T) -> Iterator[Leader | T | None]: ...
+    def observe(self, *, unknown: Any = _NOT_GIVEN) -> Iterator[Leader | Any]:
+        """Yield who leads now, and then every change.
+
+        `unknown`: what to yield when no node with a majority answers, so that anybody may lead.
+        Without it, nothing is yielded then.
+        """
         with self._client.watch_locks(self._name, after=0, exact=True) as watch:
+            observer = _Observer(watch._state, unknown)
             for event in watch:
-                leader = _leader_in(event.locks)
-                if (event.locks or event.is_reset) and (is_first or leader != last):
-                    is_first, last = False, leader
-                    yield leader
+                yield from observer.news(event)
 
 
-class AsyncElection:
+class AsyncElection(ElectionView):
     """What `AsyncClient.election` returns: the same as `Election`, for asyncio."""
 
     def __init__(self, client: "AsyncClient", name: Text, ttl_s: float) -> None:
+        super().__init__(name, ttl_s)
         self._client = client
-        self._name = to_bytes(name, "name")
-        self._ttl_s = ttl_s
-        self._lock: AsyncLock | None = None
 
-    async def stand(self, value: Text, wait_s: float | None = None) -> AsyncLock:
+    async def stand(
+        self,
+        value: Text,
+        wait_s: float | None = None,
+        *,
+        on_lost: Callable[[LockLost], object] | None = None,
+    ) -> AsyncLock:
         """See `Election.stand`."""
-        if self._lock is not None and self._lock.is_held:
-            raise UsageError("this program leads already")
-        self._lock = self._client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s)
-        await self._lock.acquire()
-        return self._lock
+        client = self._client
+        lock = client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost)
+        self._add(lock, client._workers())
+        await lock.acquire()
+        return lock
 
     async def resign(self) -> None:
         """See `Election.resign`."""
-        if self._lock is not None:
-            await self._lock.release()
+        import asyncio  # not above: programs with `Client` start faster without it
+
+        client = self._client
+        await asyncio.sleep(0)  # a task for `stand` may just have been created
+        if not client._is_closed:
+            holders = list(self._holders)
+            await client._run(lock_holder.resign, client._leases, holders, client._timeout_us)
 
     async def leader(self) -> Leader | None:
         """See `Election.leader`."""
@@ -406,16 +530,40 @@ class AsyncElection:
             )
         )
 
-    async def observe(self) -> AsyncIterator[Leader | None]:
+    @overload
+    def observe(self) -> AsyncIterator[Leader | None]: ...
+    @overload
+    def observe(self, *, unknown: T) -> AsyncIterator[Leader | T | None]: ...
+    async def observe(self, *, unknown: Any = _NOT_GIVEN) -> AsyncIterator[Leader | Any]:
         """See `Election.observe`."""
-        is_first = True
-        last: Leader | None = None
         async with self._client.watch_locks(self._name, after=0, exact=True) as watch:
+            observer = _Observer(watch._state, unknown)
             async for event in watch:
-                leader = _leader_in(event.locks)
-                if (event.locks or event.is_reset) and (is_first or leader != last):
-                    is_first, last = False, leader
+                for leader in observer.news(event):
                     yield leader
+
+
+class _Observer:
+    """Turns the events of a lock into what `observe` yields."""
+
+    def __init__(self, state: WatchState, unknown: object) -> None:
+        self._state = state
+        self._unknown = unknown
+        self._last: object = _NOT_GIVEN
+
+    def news(self, event: WatchEvent) -> Iterator[object]:
+        """Yield who leads after this event, unless that was yielded last."""
+        if event.is_stale and self._unknown is not _NOT_GIVEN:
+            # The leaders in between have gone, and an unchanged one would bring no event.
+            self._state.needs_state = True
+            leader = self._unknown
+        elif event.locks or event.is_reset:
+            leader = _leader_in(event.locks)
+        else:
+            return
+        if leader != self._last:
+            self._last = leader
+            yield leader
 
 
 def _leader_in(locks: Sequence[LockState]) -> Leader | None:
@@ -437,5 +585,7 @@ def lease_id(lease: LeaseView | int | None, ttl_s: float | None = None) -> int:
         raise UsageError("a key has a lease or a time to live of its own, not both")
     if isinstance(lease, int):
         return lease
+    if not isinstance(lease, LeaseView):
+        raise UsageError(f"the lease must be a Lease or its id, not {type(lease).__name__}")
     lease.check()
     return lease.id

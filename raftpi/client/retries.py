@@ -49,6 +49,8 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
     TransferRequest,
     UnknownOutcomeReply,
+    pack_request,
+    unpack_request,
 )
 
 SESSION_ID_BITS = 63
@@ -137,17 +139,46 @@ class WriteCall:
         assert self.session is not None
         if self._stamp is None:
             self._stamp = self.session.stamp()
-        if isinstance(self._operation, Put | Delete | CompareAndSwap):
-            command = pack_command(self._stamp, self._operation)
-        else:
-            try:
-                command = pack_extended(self._stamp, self._operation)
-                unpack_extended(command)
-            except (ValueError, ProtocolError) as error:
-                raise UsageError(str(error)) from error
-        if len(command) > FRAME_BYTES - 64:
-            raise Refused(f"the command has {len(command)} bytes; the limit is {FRAME_BYTES}")
+        command = _packed("command", _pack_any_command, self._stamp, self._operation)
         return CommandRequest(request_id=request_id, command=command)
+
+
+def _pack_any_command(stamp: Stamp, operation: Operation | ClientCommand) -> bytes:
+    if isinstance(operation, Put | Delete | CompareAndSwap):
+        return pack_command(stamp, operation)
+    if not isinstance(operation, ClientCommand):
+        raise TypeError(f"{operation!r} is no operation")
+    command = pack_extended(stamp, operation)
+    unpack_extended(command)
+    return command
+
+
+def checked(request: Request) -> Request:
+    """Return a request with arguments of the program. A node would ignore one that is not valid.
+
+    Raises UsageError if it is not valid, and Refused if it is too large.
+    """
+
+    def pack() -> bytes:
+        frame = pack_request(request)
+        unpack_request(frame)
+        return frame
+
+    _packed("request", pack)
+    return request
+
+
+def _packed(what: str, pack: Callable[..., bytes], *parts: object) -> bytes:
+    """Return `pack(*parts)`. Raises UsageError if that fails, and Refused if it is too large."""
+    try:
+        data = pack(*parts)
+    except OverflowError as error:
+        raise UsageError(f"a number in the {what} is too large: {error}") from error
+    except (ValueError, TypeError, AttributeError, KeyError, ProtocolError) as error:
+        raise UsageError(f"the {what} is not valid: {error}") from error
+    if len(data) > FRAME_BYTES - 64:
+        raise Refused(f"the {what} has {len(data)} bytes; the limit is {FRAME_BYTES}")
+    return data
 
 
 class ReadCall:
@@ -157,7 +188,7 @@ class ReadCall:
     needs_commit_index = False
 
     def __init__(self, query: Query) -> None:
-        self._query = pack_query(query)
+        self._query = _packed("query", pack_query, query)
 
     def begin_session(self, commit_index: int) -> None:
         """Do nothing: a read needs no session."""
@@ -174,6 +205,7 @@ class PlainCall:
 
     def __init__(self, request: Callable[[int], Request]) -> None:
         """`request` is called with a request id whenever the request is sent, and returns it."""
+        checked(request(0))
         self.request = request
 
     def begin_session(self, commit_index: int) -> None:
@@ -218,7 +250,7 @@ class MembershipCall:
     def request(self, request_id: int) -> Request:
         """Return the request. Raises UsageError if no such node is known."""
         node_id = self._nodes.resolve(self._node)
-        return MembershipRequest(request_id=request_id, verb=self._verb, node_id=node_id)
+        return checked(MembershipRequest(request_id=request_id, verb=self._verb, node_id=node_id))
 
 
 # While no leader is known, the next node is asked too if the last one is silent for this long.

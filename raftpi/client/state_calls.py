@@ -5,11 +5,11 @@ The functions are calls as `caller.py` describes them.
 
 from collections.abc import Callable
 
-from raftpi.client.caller import Caller, Steps
+from raftpi.client.caller import FOREVER_US, Caller, Steps
 from raftpi.client.cluster_calls import ask_node
-from raftpi.client.watch_calls import FOREVER_US, WatchState, current_revision, read_pages
+from raftpi.client.watch_calls import PagedRead, WatchState, current_revision
 from raftpi.coordination import KeyChange, LockState
-from raftpi.errors import Refused, Unavailable
+from raftpi.errors import Refused, Unavailable, UsageError
 from raftpi.transport.client_protocol import WATCH_LASTING_KEYS, StatusRequest
 
 
@@ -28,6 +28,8 @@ def read_node(
 
     `timeout_us` limits the time for each answer.
     """
+    if not callable(take):
+        raise UsageError(f"take must be a function, not {type(take).__name__}")
     revision = 0 if stale else (yield from current_revision(caller, timeout_us))
     # This learns where the node is, and says so if it does not answer.
     yield from ask_node(caller, node, StatusRequest(request_id=0), timeout_us)
@@ -41,9 +43,12 @@ def read_node(
         assert isinstance(item, KeyChange)
         take(item)
 
-    found = yield from read_pages(caller, state, take_key, FOREVER_US)
-    if found is not None:
-        return found
+    read = PagedRead(revision, take_key)
+    while (yield from read.go_on(caller, state, FOREVER_US)):
+        if read.is_complete:
+            return read.revision
+        if caller.is_closing():
+            raise Unavailable("the client was closed")
     if state.endpoint:
         raise Refused(f"the keys of node {node} change faster than they can be read; try again")
     raise Unavailable(

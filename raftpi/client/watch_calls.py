@@ -12,7 +12,7 @@ from itertools import groupby
 from operator import attrgetter
 
 from raftpi.client.caller import Caller, Steps
-from raftpi.client.retries import ReadCall
+from raftpi.client.retries import ReadCall, checked
 from raftpi.command import Get
 from raftpi.coordination import (
     KeyChange,
@@ -35,7 +35,6 @@ from raftpi.transport.client_protocol import (
     WatchRequest,
 )
 
-FOREVER_US = 1 << 62
 # Without changes, a node answers after this time. If no answer comes within the second time after
 # that, another node is asked.
 WAIT_US = 10_000_000
@@ -77,6 +76,9 @@ class WatchState:
     Invariant: everything up to `after` was returned or is in `events`. `after` is None until the
     watch has begun. With `needs_state`, the next event must have the whole state. If that has more
     than `state_limit_bytes`, the watch is refused; 0 means no limit.
+
+    A call with a short timeout makes no progress if it gives up its request. So it waits for the
+    answer until `least_us` after its beginning, and leaves a state that is partly read in `read`.
     """
 
     def __init__(
@@ -85,14 +87,17 @@ class WatchState:
         """`prefix`, `exact` and `after`: see `Client.watch`. `lease`: see `coordination.Watch`."""
         self.kind = WATCH_LOCKS if locks else WATCH_KEYS
         self.prefix = prefix
-        self.exact = exact
+        self.exact = bool(exact)
         self.lease = lease
         self.after = after
         self.needs_state = after == 0
         self.state_limit_bytes = 0
         self.wait_us = WAIT_US  # after this time, the node answers also without changes
         self.answer_us = ANSWER_US  # how long an answer may take besides
+        self.least_us = 0
         self.events: deque[WatchEvent] = deque()
+        self.read: _StateRead | None = None
+        self.callers: list[Caller] = []  # that wait for an event; only the first one asks
         self.endpoint = ""  # of the node that serves it
         self.searched_after = -1  # for which revision this node was found
         self.answered_us = 0
@@ -101,6 +106,7 @@ class WatchState:
         self.has_begun = False
         self.is_closed = False
         self.wake: Callable[[], None] = _do_nothing
+        checked(self.request(0, 0))
 
     def request(self, after: int, wait_us: int) -> WatchRequest:
         """Return the request for the changes after a revision. Its id is set when it is sent."""
@@ -118,6 +124,11 @@ class WatchState:
         """Return whether the watch was closed."""
         return self.is_closed
 
+    def begin_after(self, revision: int) -> None:
+        """Let the watch begin, unless another call has been faster."""
+        if self.after is None:
+            self.after = revision
+
     def position(self) -> int:
         """Return the revision where to continue."""
         assert self.after is not None, "`start` comes first"
@@ -129,15 +140,19 @@ class WatchState:
 
 def current_revision(caller: Caller, timeout_us: int) -> Steps[int]:
     """Return a revision that no change which anybody knows now is above."""
-    # Any query will do: its reply names the index at which it was answered.
-    reply, _ = yield from caller.ask_leader(ReadCall(Get(key=b"?")), max(0, timeout_us))
+    reply, _ = yield from caller.ask_leader(revision_call(), max(0, timeout_us))
     return reply.index
+
+
+def revision_call() -> ReadCall:
+    """Return a query. Any one will do: its reply names the index at which it was answered."""
+    return ReadCall(Get(key=b"?"))
 
 
 def start(caller: Caller, state: WatchState, timeout_us: int) -> Steps[None]:
     """Let the watch begin after all changes up to now, unless it has a revision already."""
     if state.after is None:
-        state.after = yield from current_revision(caller, timeout_us)
+        state.begin_after((yield from current_revision(caller, timeout_us)))
 
 
 def next_event(
@@ -147,19 +162,33 @@ def next_event(
 
     If the call is given up, no event is lost. Raises Refused if no node can serve the watch.
     """
-    until_us = FOREVER_US if timeout_us is None else caller.now_us() + timeout_us
-    state.wake = caller.wake
+    end_us = caller.deadline_us(timeout_us)
+    until_us = max(end_us, caller.deadline_us(state.least_us))
+    state.callers.append(caller)
     try:
+        while state.callers[0] is not caller:
+            if not _goes_on(caller, state, end_us):
+                return None
+            yield end_us
+        state.wake = caller.wake
         while not state.events and _goes_on(caller, state, until_us):
-            if not state.endpoint:
-                yield from _find_node(caller, state, until_us)
+            is_searching = not state.endpoint
+            if is_searching:
+                yield from _find_node(caller, state, end_us, until_us)
             elif state.needs_state:
                 yield from _read_state(caller, state, until_us)
             else:
-                yield from _wait(caller, state, until_us)
+                yield from _wait(caller, state, end_us, until_us)
+            # A node that was just found is asked once, even if the time is over.
+            if caller.now_us() >= end_us and not (is_searching and state.endpoint):
+                break
+        return state.events.popleft() if state.events and not state.is_closed else None
     finally:
-        state.wake = _do_nothing
-    return state.events.popleft() if state.events and not state.is_closed else None
+        if state.callers[0] is caller:
+            state.wake = _do_nothing
+        state.callers.remove(caller)
+        for following in state.callers[:1]:
+            following.wake()
 
 
 def read_locks(
@@ -186,9 +215,9 @@ def _goes_on(caller: Caller, state: WatchState, until_us: int) -> bool:
 # --- one node ---------------------------------------------------------------------------------
 
 
-def _wait(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
-    """Wait until the node reports changes."""
-    left_us = until_us - caller.now_us()
+def _wait(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Steps[None]:
+    """Let the node wait for changes until `end_us`, and wait for its answer until `until_us`."""
+    left_us = end_us - caller.now_us()
     wait_us = left_us - MARGIN_US if left_us > 2 * MARGIN_US else left_us
     yield from _follow(caller, state, max(0, min(wait_us, state.wait_us)), until_us)
 
@@ -228,72 +257,99 @@ def _events(watched: Watched) -> list[WatchEvent]:
 
 
 def _read_state(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
-    """Let the next event have all keys or locks as they are at one revision."""
-    found: dict[bytes, KeyChange | LockState] = {}
-
-    def take(item: KeyChange | LockState) -> None:
-        found[_name(item)] = item
-
-    revision = yield from read_pages(caller, state, take, until_us)
-    if revision is None:
-        return  # the next turn begins again
-    items = [item for _, item in sorted(found.items()) if _exists(item)]
-    state.events.append(
-        WatchEvent(
-            revision=revision,
-            changes=tuple(item for item in items if isinstance(item, KeyChange)),
-            locks=tuple(item for item in items if isinstance(item, LockState)),
-            is_reset=True,
-        )
-    )
-    state.after, state.needs_state = revision, False
+    """Read a further part of all keys or locks. After the last one, the next event has them."""
+    read = state.read = state.read or _StateRead(state.position())
+    try:
+        can_go_on = yield from read.go_on(caller, state, until_us)
+    except Refused:
+        state.read = None
+        raise
+    if not can_go_on:
+        state.read = None  # the next turn begins again
+    elif read.is_complete:
+        state.events.append(read.event())
+        state.after, state.needs_state, state.read = read.revision, False, None
 
 
-def read_pages(
-    caller: Caller,
-    state: WatchState,
-    take: Callable[[KeyChange | LockState], None],
-    until_us: int,
-) -> Steps[int | None]:
-    """Read all keys or locks from `state.endpoint` as they are at one revision, and return that.
+class PagedRead:
+    """Reads all keys or locks from the node of a watch as they are at one `revision`.
 
     They come in pages, and each page may have a newer revision than those before. Then the changes
     in between follow for the names that were read already. So `take` is called for each name in
     their order, and perhaps again later: its last call for a name counts.
-
-    Return None if the node does not answer, or does not know the changes in between any more.
     """
-    revision, read_to = state.position(), b""
-    size_bytes = 0
-    is_first = has_more = True
-    while has_more:
-        page = yield from _page(caller, state, read_to, revision, until_us)
-        if page is None:
-            return None
-        if is_first:
-            revision, is_first = page.revision, False
-        earlier = read_to
-        for item in _items(page):
-            read_to = _name(item)
-            take(item)
-        size_bytes += sum(len(key.key) + len(key.value or b"") for key in page.keys)
-        if 0 < state.state_limit_bytes < size_bytes:
+
+    def __init__(self, revision: int, take: Callable[[KeyChange | LockState], None]) -> None:
+        """`revision` is the lowest one that is wanted."""
+        self.revision = revision
+        self._take = take
+        self._size_bytes = 0
+        # The last page has the names after `_earlier` up to `_read_to`, at `_page_revision`.
+        self._earlier = self._read_to = b""
+        self._page_revision = 0
+        self._has_more = True
+
+    @property
+    def is_complete(self) -> bool:
+        return not self._has_more and self.revision >= self._page_revision
+
+    def go_on(self, caller: Caller, state: WatchState, until_us: int) -> Steps[bool]:
+        """Make the next request. If the call is given up or its time is over, nothing is lost.
+
+        Return False if the node does not answer, or does not know the changes in between any more.
+        """
+        if self.revision >= self._page_revision:
+            page = yield from _page(caller, state, self._read_to, self.revision, until_us)
+            if page is not None:
+                self._take_page(page, state.state_limit_bytes)
+        else:
+            watched = yield from _changes(caller, state, self.revision, 0, until_us)
+            if watched is not None and watched.is_reset:
+                return False
+            if watched is not None:
+                self._take_changes(watched)
+        return state.endpoint != ""
+
+    def _take_page(self, page: StatePage, limit_bytes: int) -> None:
+        self._size_bytes += sum(len(key.key) + len(key.value or b"") for key in page.keys)
+        if 0 < limit_bytes < self._size_bytes:
             raise Refused(
-                f"these keys and their values have more than {state.state_limit_bytes} bytes; "
+                f"these keys and their values have more than {limit_bytes} bytes; "
                 "watch a longer prefix"
             )
-        has_more = page.has_more and read_to != earlier
-        while revision < page.revision:
-            watched = yield from _changes(caller, state, revision, 0, until_us)
-            if watched is None or watched.is_reset:
-                return None
-            for change in _items(watched):
-                name = _name(change)
-                is_in_page = name > earlier and (name <= read_to or not has_more)
-                if name <= earlier or (is_in_page and change.revision > page.revision):
-                    take(change)
-            revision = watched.revision
-    return revision
+        if not self._read_to:
+            self.revision = page.revision
+        self._earlier, self._page_revision = self._read_to, page.revision
+        for item in _items(page):
+            self._read_to = _name(item)
+            self._take(item)
+        self._has_more = page.has_more and self._read_to != self._earlier
+
+    def _take_changes(self, watched: Watched) -> None:
+        for change in _items(watched):
+            name = _name(change)
+            is_read = name <= self._read_to or not self._has_more
+            if name <= self._earlier or (is_read and change.revision > self._page_revision):
+                self._take(change)
+        self.revision = watched.revision
+
+
+class _StateRead(PagedRead):
+    """Collects what it reads, for the event with `is_reset`."""
+
+    def __init__(self, revision: int) -> None:
+        found: dict[bytes, KeyChange | LockState] = {}
+        super().__init__(revision, lambda item: found.__setitem__(_name(item), item))
+        self._found = found
+
+    def event(self) -> WatchEvent:
+        items = [item for _, item in sorted(self._found.items()) if _exists(item)]
+        return WatchEvent(
+            revision=self.revision,
+            changes=tuple(item for item in items if isinstance(item, KeyChange)),
+            locks=tuple(item for item in items if isinstance(item, LockState)),
+            is_reset=True,
+        )
 
 
 def _items(answer: StatePage | Watched) -> tuple[KeyChange | LockState, ...]:
@@ -371,13 +427,14 @@ def _ask(
 # --- the search for a node --------------------------------------------------------------------
 
 
-def _find_node(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
+def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Steps[None]:
     """Find a node that can serve the watch, or create the event that says that there is none.
 
-    Before that, the watch receives what a node without a quorum still knows. Raises Refused if all
-    nodes that answer run an older release.
+    Before that, the watch receives what a node without a quorum still knows. No further search
+    begins after `end_us`. Raises Refused if all nodes that answer run an older release.
     """
     state.failing_since_us = state.failing_since_us or caller.now_us()
+    state.read = None  # the next node may not know the revision of its pages
     pause_us = PAUSE_US
     while _goes_on(caller, state, until_us):
         search = _Search(caller, state)
@@ -391,10 +448,7 @@ def _find_node(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
             return
         if search.newer and not state.is_stale:
             state.endpoint = search.newer
-            if state.needs_state:
-                yield from _read_state(caller, state, until_us)
-            else:
-                yield from _follow(caller, state, 0, until_us)
+            yield from _take_what_is_known(caller, state, until_us)
             state.endpoint = ""
             if state.events:
                 return
@@ -404,10 +458,23 @@ def _find_node(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
             state.is_stale = True
             state.events.append(WatchEvent(revision=state.position(), is_stale=True))
             return
-        resume_us = min(until_us, caller.now_us() + pause_us)
+        resume_us = min(end_us, caller.now_us() + pause_us)
         while _goes_on(caller, state, resume_us):
             yield resume_us
+        if caller.now_us() >= end_us:
+            return
         pause_us = min(2 * pause_us, MAX_PAUSE_US)
+
+
+def _take_what_is_known(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
+    """Receive the changes or the whole state from a node that will not serve the watch."""
+    if not state.needs_state:
+        yield from _follow(caller, state, 0, until_us)
+        return
+    yield from _read_state(caller, state, until_us)
+    while state.read is not None and _goes_on(caller, state, until_us):
+        yield from _read_state(caller, state, until_us)
+    state.read = None
 
 
 class _Search:
@@ -481,6 +548,8 @@ class _Search:
         elif self._waiting.pop(reply.request_id, None) and isinstance(reply, SuccessReply):
             self._has_answer = True
             state, watched = self._state, unpack_watched(reply.body)
+            if watched.is_reset and state.needs_state:  # a new cluster has lower revisions
+                state.after = min(state.position(), watched.revision)
             is_usable = watched.is_reset or watched.revision >= state.position()
             if is_usable and not watched.is_stale:
                 if watched.is_reset and not state.needs_state:

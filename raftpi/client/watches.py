@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 class Watch:
     """The changes that `Client.watch` returns, as an iterator of `WatchEvent`.
 
-    It needs no thread and no connection while nobody waits for an event. One thread at a time may
-    do that.
+    It needs no thread and no connection while nobody waits for an event. If several threads do
+    that, each event goes to one of them.
     """
 
     def __init__(self, client: "Client", state: WatchState) -> None:
@@ -35,13 +35,17 @@ class Watch:
         return self
 
     def __next__(self) -> WatchEvent:
-        event = self.wait()
+        event = None if self._client._is_closed else self.wait()
         if event is None:
             raise StopIteration
         return event
 
     def wait(self, timeout_s: float | None = None) -> WatchEvent | None:
-        """Return the next event, or None if there is none within `timeout_s` or after `close`."""
+        """Return the next event, or None if there is none within `timeout_s` or after `close`.
+
+        A node is asked at least once, also with 0. If it is slow to answer, the call takes that
+        much longer. The keys of a large reset may take several calls, and none is read twice.
+        """
         timeout_us = wait_in_us(timeout_s)
         return self._client._run(next_event, self._state, timeout_us)
 
@@ -57,8 +61,8 @@ class AsyncWatch:
         async for event in client.watch("sensors/"):
             print(event.changes)
 
-    Without a revision to begin after, the watch begins with the first event that is waited for. To
-    let it begin earlier, write `watch = await client.watch("sensors/")`.
+    Without a revision to begin after, the watch begins as soon as the leader answers, and before
+    the next read or write of its client. `watch = await client.watch("sensors/")` waits for that.
 
     If a task is cancelled while it waits for an event, no event is lost. To look for events again
     and again, use `wait`: unlike a task that is cancelled, it leaves no request at the node.
@@ -82,13 +86,13 @@ class AsyncWatch:
         return self
 
     async def __anext__(self) -> WatchEvent:
-        event = await self.wait()
+        event = None if self._client._is_closed else await self.wait()
         if event is None:
             raise StopAsyncIteration
         return event
 
     async def wait(self, timeout_s: float | None = None) -> WatchEvent | None:
-        """Return the next event, or None if there is none within `timeout_s` or after `close`."""
+        """See `Watch.wait`."""
         timeout_us = wait_in_us(timeout_s)
         if self._state.after is None:
             await self

@@ -9,9 +9,8 @@ from collections.abc import Callable, Sequence
 from itertools import count
 from random import Random
 
-from raftpi.client.caller import Caller, CallEvent, Steps, T
+from raftpi.client.caller import FOREVER_US, Caller, CallEvent, Steps, T
 from raftpi.client.known_nodes import LatestCluster
-from raftpi.client.watch_calls import FOREVER_US
 from raftpi.raft.configuration import PROFILES
 from raftpi.sim.client_network import ClientConnection, ClientLink, TrafficObserver
 from raftpi.sim.cluster import VirtualCluster

@@ -286,6 +286,9 @@ class FakeNode:
         if isinstance(request, RenewRequest) and not cluster.machine.is_renewable(request.lease):
             return RejectedReply(request_id=request_id, reason=f"lease {request.lease} has ended")
         if isinstance(request, QueryRequest):
+            refusal = cluster.machine.query_refusal(request.query)
+            if refusal:
+                return RejectedReply(request_id=request_id, reason=refusal)
             with cluster.lock:
                 body = cluster.machine.query(request.query)
                 return replace(self._done(request_id, body), index=cluster.index)

@@ -9,8 +9,9 @@ import pytest
 from raftpi.client import AsyncClient, Client, Delete, KeyChange, Put, WatchEvent
 from raftpi.client import watch_calls as calls
 from raftpi.coordination import Transaction, Watched, pack_watched
-from raftpi.errors import Refused, UsageError
+from raftpi.errors import Refused, Unavailable, UsageError
 from raftpi.transport.client_protocol import (
+    QueryRequest,
     Reply,
     Request,
     StateRequest,
@@ -324,3 +325,88 @@ def test_locks_are_read_in_pages_too(cluster: FakeCluster, client: Client) -> No
     assert [state.name for state in next(iter(events)).locks] == [b"lock 7"]
     locks[7].release()
     assert [state.token for state in next(iter(events)).locks] == [0]
+
+
+# --- short waits, and the beginning ----------------------------------------------------------
+
+
+def test_a_wait_of_no_time_asks(cluster: FakeCluster, client: Client) -> None:
+    watch = client.watch("k")
+    for _ in range(3):
+        revision = cluster.put(b"k", b"v")
+        assert watch.wait(0) == WatchEvent(revision=revision, changes=(put(revision, b"k"),))
+        assert watch.wait(0) is None
+
+
+@pytest.mark.usefixtures("short_pages")
+def test_short_waits_finish_a_large_state(cluster: FakeCluster, client: Client) -> None:
+    keys = cluster.fill(30)
+    watch = client.watch("k", after=0)
+    assert watch.wait(0) is None
+    changed = cluster.put(keys[0], b"changed after it was read")
+    [event] = [event for _ in range(10) if (event := watch.wait(0))]
+    assert (event.is_reset, event.revision) == (True, changed)
+    assert [change.key for change in event.changes] == keys
+    assert event.changes[0].revision == changed
+    assert sum(node.asked(StateRequest) for node in cluster.nodes.values()) == 10
+
+
+def test_threads_that_share_a_watch_get_each_event_once(
+    cluster: FakeCluster, client: Client
+) -> None:
+    watch, seen = client.watch("k"), []
+
+    def read() -> None:
+        for event in watch:
+            seen.append(event.revision)  # noqa: PERF401
+
+    threads = [threading.Thread(target=read) for _ in range(3)]
+    for thread in threads:
+        thread.start()
+    written = []
+    for _ in range(10):
+        written.append(cluster.put(b"k", b"v"))
+        wait_until(lambda: written[-1] in seen)
+    watch.close()
+    for thread in threads:
+        thread.join()
+    assert seen == written
+
+
+@pytest.mark.parametrize("has_leader", [True, False])
+def test_an_asynchronous_watch_begins_before_the_next_calls(
+    cluster: FakeCluster, has_leader: bool
+) -> None:
+    async def scenario() -> None:
+        async with AsyncClient(cluster.endpoints) as client:
+            cluster.leader = int(has_leader)
+            watch = client.watch("k")
+            asyncio.get_running_loop().call_later(0.05, setattr, cluster, "leader", 1)
+            written = await asyncio.gather(*(client.put(f"k{n}", "v") for n in range(5)))
+            assert [(await watch.wait(0)).revision for _ in written] == sorted(written)
+
+    asyncio.run(scenario())
+
+
+def test_an_asynchronous_watch_begins_without_any_call(cluster: FakeCluster) -> None:
+    async def scenario() -> None:
+        async with AsyncClient(cluster.endpoints) as client:
+            watch = client.watch("k")
+            await asyncio.to_thread(wait_until, lambda: watch._state.after is not None)
+            revision = cluster.put(b"k", b"v")
+            assert (await anext(watch)).revision == revision
+
+    asyncio.run(scenario())
+
+
+def test_a_write_that_a_watch_would_miss_is_not_sent(cluster: FakeCluster) -> None:
+    async def scenario() -> None:
+        async with AsyncClient(cluster.endpoints, timeout_s=0.2) as client:
+            watch = client.watch("k")
+            with pytest.raises(Unavailable):
+                await client.put("k", "v")
+            watch.close()
+
+    cluster.nodes[1].script = lambda _, asked: SILENCE if isinstance(asked, QueryRequest) else None
+    asyncio.run(scenario())
+    assert cluster.applied == []

@@ -5,7 +5,7 @@ import importlib
 import inspect
 import types
 import typing
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from typing import Any
 
 # The methods behind `with`, `==`, `set()` and the like, where a class has its own.
@@ -86,7 +86,8 @@ def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]
         },
         "required": [one.name for one in parameters if one.default is one.empty],
     }
-    if inspect.iscoroutinefunction(function):
+    returned = typing.get_origin(inspect.signature(function).return_annotation)
+    if inspect.iscoroutinefunction(function) or returned is Coroutine:
         described["is a coroutine"] = True
     called = function.__init__ if isinstance(function, type) else function
     # Names that a module imports for type checkers only are missing among its own.

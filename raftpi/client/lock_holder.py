@@ -1,0 +1,342 @@
+"""Which thread or task has a lock object, and which ones wait for it.
+
+The cluster decides between lock objects. Threads or tasks that share one object take turns here
+first, and only the one whose turn it is asks the cluster. A turn does not end when the lock is
+lost, but when it is released and its `with` block has ended. So `check` never shows a thread the
+lock that another thread has got meanwhile.
+
+The generators are calls as `caller.py` describes them, so `Lock` and `AsyncLock` share all of this.
+"""
+
+import os
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeAlias
+from weakref import WeakSet
+
+from raftpi.client import lease_calls
+from raftpi.client.caller import Caller, Steps, T
+from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lease_rules import LockClaim
+from raftpi.errors import LockLost, LockTaken, Unavailable, UsageError
+
+if TYPE_CHECKING:
+    from asyncio import Task
+    from threading import Thread
+
+Worker: TypeAlias = "Thread | Task[object]"
+# Who makes a call: the thread or task that runs it, and perhaps the task that has created the
+# coroutine. These differ in `asyncio.wait_for(lock.acquire(), 5)`.
+Workers: TypeAlias = tuple[Worker, ...]
+NewMutex: TypeAlias = Callable[[], AbstractContextManager[object]]
+
+
+@dataclass(eq=False, slots=True)
+class _Turn:
+    """The use of a lock object by one thread or task, from `acquire` to `release`.
+
+    `claim` is its latest request to the cluster. `is_entered`: it is in a `with` block.
+    `knows_loss`: LockLost was raised.
+    """
+
+    workers: Workers
+    wake: Callable[[], None]
+    claim: LockClaim | None = None
+    is_acquiring: bool = True
+    is_entered: bool = False
+    knows_loss: bool = False
+
+    @property
+    def have_workers_ended(self) -> bool:
+        return all(
+            not one.is_alive() if hasattr(one, "is_alive") else one.done() for one in self.workers
+        )
+
+    @property
+    def is_left_behind(self) -> bool:
+        """Whether those who have acquired the lock have ended, so that others must release it."""
+        return not (self.is_acquiring or self.is_entered) and self.have_workers_ended
+
+
+class LockHolder:
+    """The state of one lock object. `claim` is the one that was granted last.
+
+    `is_candidate`: an election has created the object, and has not got the lock yet.
+
+    Invariant: only the first of `_turns` asks the cluster or holds the lock.
+    """
+
+    def __init__(
+        self,
+        name: bytes,
+        value: bytes,
+        ttl_us: int,
+        wait_us: int | None,
+        on_lost: Callable[[LockLost], None] | None,
+        new_mutex: NewMutex,
+    ) -> None:
+        """`on_lost` must not wait: it is called where the leases are renewed.
+
+        `new_mutex` returns a reentrant one, because a signal handler may release the lock.
+        """
+        self._new_mutex = new_mutex
+        self.name = name
+        self.ttl_us = ttl_us
+        self.claim: LockClaim | None = None
+        self.token = 0
+        self.is_candidate = False
+        self._value = value
+        self._wait_us = wait_us
+        self._on_lost = on_lost
+        self._is_withdrawn = False
+        # An election returns a lock that is held, to whichever thread or task.
+        self._is_for_anybody = False
+        self._begin()
+
+    def _begin(self) -> None:
+        """Begin without turns, in a new object or in a child process."""
+        self._process_id = os.getpid()
+        self._mutex = self._new_mutex()
+        self._turns: list[_Turn] = []
+        self._had_turn: WeakSet[Worker] = WeakSet()
+        self._is_shared = False
+
+    def _locked(self) -> AbstractContextManager[object]:
+        if self._process_id != os.getpid():
+            self._begin()
+        return self._mutex
+
+    # --- what is known ----------------------------------------------------------------------
+
+    @property
+    def is_released(self) -> bool:
+        """Whether the lock is neither held nor lost."""
+        return self.claim is None or not self.claim.token
+
+    @property
+    def is_in_use(self) -> bool:
+        """Whether anybody has this object or waits for it."""
+        return self.is_candidate or bool(self._turns)
+
+    def left_us(self, now_us: int) -> int:
+        """Return how long the lock is held if the cluster does not answer any more, or 0."""
+        claim = self.claim
+        return claim.lease.left_us(now_us) if claim is not None and claim.token else 0
+
+    def is_held_by(self, workers: Workers, now_us: int) -> bool:
+        """Return whether the lock is held by one of these, or by somebody who has ended."""
+        return self.left_us(now_us) > 0 and any(
+            turn.have_workers_ended or _is_among(workers, turn) for turn in self._turns[:1]
+        )
+
+    def check(self, now_us: int) -> None:
+        """Raise LockLost unless the lock is held."""
+        if not self.left_us(now_us):
+            for turn in self._turns[:1]:
+                turn.knows_loss = not turn.is_acquiring
+            raise self._loss()
+
+    def _loss(self) -> LockLost:
+        why = "it is not acquired" if self.claim is None else self.claim.lease.loss
+        return LockLost(f"the lock {self._shown_name} is lost: {why or 'it is released'}")
+
+    @property
+    def _shown_name(self) -> str:
+        return self.name.decode(errors="backslashreplace")
+
+    # --- acquiring --------------------------------------------------------------------------
+
+    def acquire(
+        self,
+        caller: Caller,
+        leases: RenewedLeases,
+        workers: Workers,
+        timeout_us: int,
+        *,
+        enters: bool = False,
+    ) -> Steps[None]:
+        """Wait for the turn of `workers`, and then for the lock. See `Lock.acquire`.
+
+        `enters`: a `with` block begins. It takes over a lock that was acquired for it.
+        """
+        with self._locked():
+            turn = self._take_turn(caller, workers, enters=enters)
+        if turn is None:
+            return
+        try:
+            wait_us = yield from self._wait_for_turn(caller, turn)
+            request = lease_calls.acquire(
+                caller,
+                leases,
+                self.name,
+                self._value,
+                self.ttl_us,
+                wait_us,
+                timeout_us,
+                on_claim=lambda claim: setattr(turn, "claim", claim),
+            )
+            claim = yield from self._unless_withdrawn(request)
+            self._accept(claim, turn, leases, enters=enters)
+        except BaseException:
+            if turn.claim is not None and turn.claim.token:  # KeyboardInterrupt, or `withdraw`
+                leases.end(turn.claim.lease, "it is released")
+            with self._locked():
+                self.is_candidate = self._is_withdrawn = turn.is_acquiring = False
+                if not turn.is_entered:
+                    self._end(turn)
+            raise
+
+    def _accept(
+        self, claim: LockClaim, turn: _Turn, leases: RenewedLeases, *, enters: bool
+    ) -> None:
+        with self._locked():
+            if self._is_withdrawn:
+                raise self._withdrawal()
+            self.claim, self.token = claim, claim.token
+            self._is_for_anybody, self.is_candidate = self.is_candidate, False
+            turn.is_entered |= enters
+            turn.is_acquiring = turn.knows_loss = False
+        if self._on_lost is not None:
+            leases.listen(claim.lease, lambda: self._report_loss(claim))
+
+    def _take_turn(self, caller: Caller, workers: Workers, *, enters: bool) -> _Turn | None:
+        """Return the turn in which to acquire the lock, or None if the block has it already."""
+        now_us = caller.now_us()
+        self._end_lost_turn(now_us)
+        turn = self._turns[0] if self._turns else None
+        if turn is not None and not turn.is_acquiring:
+            is_own, is_held = _is_among(workers[:1], turn), self.left_us(now_us) > 0
+            if is_own and (turn.is_entered if enters else is_held):
+                raise UsageError(
+                    f"this thread or task has the lock {self._shown_name} already, "
+                    "and would wait for itself"
+                )
+            if not enters:
+                if not is_held and _is_among(workers, turn):
+                    if turn.is_entered:
+                        turn.is_acquiring, turn.wake, turn.claim = True, caller.wake, None
+                        return turn
+                    self._end(turn)
+            elif not turn.is_entered and (is_own or turn.is_left_behind or self._is_for_anybody):
+                if is_held:
+                    turn.workers, turn.is_entered = workers, True
+                    return None
+                self._end(turn)
+                if not turn.knows_loss:  # the program counts on having held it all the time
+                    raise self._loss()
+        self._is_shared |= bool(self._turns)
+        self._turns.append(_Turn(workers, caller.wake))
+        return self._turns[-1]
+
+    def _wait_for_turn(self, caller: Caller, turn: _Turn) -> Steps[int | None]:
+        """Wait until those before have released the object. Return what is left of `wait_us`."""
+        until_us = caller.deadline_us(self._wait_us)
+        while True:
+            now_us = caller.now_us()
+            with self._locked():
+                self._end_lost_turn(now_us)
+                if self._turns[:1] == [turn]:
+                    return None if self._wait_us is None else max(0, until_us - now_us)
+            if caller.is_closing():
+                raise Unavailable("the client was closed")
+            if now_us >= until_us:
+                raise LockTaken(f"another thread or task holds the lock {self._shown_name}")
+            yield until_us
+
+    def _unless_withdrawn(self, steps: Steps[T]) -> Steps[T]:
+        """Make a call, but give it up as soon as `withdraw` was called."""
+        try:
+            events = None
+            while not self._is_withdrawn:
+                events = yield (next(steps) if events is None else steps.send(events))
+        except StopIteration as end:
+            result: T = end.value
+            return result
+        finally:
+            steps.close()
+        raise self._withdrawal()
+
+    def _withdrawal(self) -> LockTaken:
+        return LockTaken(f"resign() was called before this program led in {self._shown_name}")
+
+    def _report_loss(self, claim: LockClaim) -> None:
+        if claim.token and self._on_lost is not None:  # otherwise it was released
+            self._on_lost(LockLost(f"the lock {self._shown_name} is lost: {claim.lease.loss}"))
+
+    # --- releasing --------------------------------------------------------------------------
+
+    def release(
+        self,
+        caller: Caller,
+        leases: RenewedLeases,
+        workers: Workers,
+        timeout_us: int,
+        *,
+        leaves: bool = False,
+    ) -> Steps[None]:
+        """Release the lock, whoever has acquired it. `leaves`: the `with` block ends."""
+        with self._locked():
+            turn = self._turns[0] if self._turns else None
+            if turn is None or (not leaves and self._is_repeated_release(workers, turn)):
+                return
+            turn.is_entered &= not leaves
+            if turn.is_acquiring:
+                return
+            claim = self.claim if self.left_us(caller.now_us()) else None
+            if claim is not None:
+                claim.release()
+            if not turn.is_entered:
+                self._end(turn)
+        if claim is not None:
+            yield from lease_calls.release(caller, leases, claim, self.ttl_us, timeout_us)
+
+    def _is_repeated_release(self, workers: Workers, turn: _Turn) -> bool:
+        """Return whether these workers mean their own turn, which is over, and not this one.
+
+        As long as nobody competes for the object, one thread of a pool may acquire it and any other
+        one release it.
+        """
+        return (
+            (self._is_shared or turn.is_entered)
+            and any(one in self._had_turn for one in workers)
+            and not (_is_among(workers, turn) or turn.is_left_behind)
+        )
+
+    def withdraw(self) -> LockClaim | None:
+        """End the wait of a candidate. Return its request, which the cluster may know."""
+        with self._locked():
+            if not self.is_candidate:
+                return None
+            self._is_withdrawn = True
+            for turn in self._turns[:1]:
+                turn.wake()
+                return turn.claim
+            return None
+
+    def _end_lost_turn(self, now_us: int) -> None:
+        """End the first turn if nobody is left who could notice that its lock is lost."""
+        if self._turns and self._turns[0].is_left_behind and not self.left_us(now_us):
+            self._end(self._turns[0])
+
+    def _end(self, turn: _Turn) -> None:
+        if turn in self._turns:  # not after a fork
+            self._turns.remove(turn)
+        self._had_turn.update(turn.workers)
+        for following in self._turns[:1]:
+            following.wake()
+
+
+def resign(
+    caller: Caller, leases: RenewedLeases, holders: list[LockHolder], timeout_us: int
+) -> Steps[None]:
+    """Leave the queue of an election with all these locks, and release the one that leads."""
+    for claim in [holder.withdraw() for holder in holders]:
+        if claim is not None:
+            yield from lease_calls.end(caller, leases, claim.lease, timeout_us)
+    for holder in holders:
+        yield from holder.release(caller, leases, (), timeout_us)
+
+
+def _is_among(workers: Workers, turn: _Turn) -> bool:
+    return any(one in turn.workers for one in workers)
