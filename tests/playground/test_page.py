@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from raftpi.sim.plan import PlanOverrides
 from raftpi.sim.run import run_seed
 from tests.browser.accessibility import accessibility_problems
 from tests.browser.chromium import OTHER_MACHINE
@@ -37,7 +38,8 @@ SEED_COUNT = 20
 SIMULATE = """
 import json
 from raftpi.sim.run import run_seed
-json.dumps([run_seed(seed).digest for seed in {seeds}])
+from raftpi.sim.plan import PlanOverrides
+json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in {seeds}])
 """
 # Runs each of the Python programs in a worker of its own.
 START_SIMULATIONS = """async (programs) => {
@@ -216,6 +218,6 @@ def test_simulated_runs_are_the_same_as_with_cpython(visit: Visit, server: Stati
     seeds = range(SEED_COUNT)
     # The workers go on while this process simulates the same runs.
     page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])
-    expected = [run_seed(seed).digest for seed in seeds]
+    expected = [run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in seeds]
     in_page = page.evaluate("simulations")
     assert [json.loads(digests) for digests in in_page] == [expected[::2], expected[1::2]]
