@@ -197,9 +197,8 @@ class LockUser(CoordinationClient):
         caller = VirtualCaller(self.machine, traffic, leases.is_interrupted)
 
         def maintain() -> Steps[None]:
-            while not leases.is_closed:
-                yield from caller.call(lease_calls.maintain(caller, leases))
-            yield from caller.call(lease_calls.finish(caller, leases))
+            for steps in lease_calls.background_calls(caller, leases):
+                yield from caller.call(steps)
 
         caller.start(maintain())
         return leases
