@@ -32,6 +32,9 @@ REQUEST_COUNT = 128
 # How long a request waits before it looks whether it is still wanted. An event stream then sends a
 # comment, so that a broken connection is noticed.
 WAIT_S = 10.0
+# How long a request lets a stale watch search for a node with a majority before it believes that
+# there is none. This is longer than one search, and shorter than the shortest long poll.
+RECHECK_S = 0.5
 # How many watches are kept for requests that come back, such as long polls.
 KEPT_COUNT = 256
 # The largest state that is sent at once: keys and values together.
@@ -148,13 +151,17 @@ class SharedWatches:
         Raises Refused if that is too large, and Unavailable while the gateway stops.
         """
         watch = self._watches.get(wanted) or self._open(wanted)
-        if watch.state.is_stale != is_stale:
-            return Changes((), wanted.after, watch.state.is_stale)
+        if is_stale and not watch.state.is_stale:
+            return Changes((), wanted.after, is_stale=False)
+        # A watch advances only while a request waits for it, so its `is_stale` may be old.
+        limit_s = RECHECK_S if watch.state.is_stale and not is_stale else None
         if watch.task is None or watch.task.done():
             watch.task = asyncio.create_task(self._advance(watch))
         watch.waiting_count += 1
         try:
-            changes = await asyncio.shield(watch.task)
+            changes = await asyncio.wait_for(asyncio.shield(watch.task), limit_s)
+        except TimeoutError:
+            changes = Changes((), wanted.after, watch.state.is_stale)
         finally:
             watch.waiting_count -= 1
             if not watch.waiting_count and watch.task is not None:

@@ -280,7 +280,50 @@ def test_where_the_history_is_gone_the_stream_sends_the_state(cluster: FakeClust
     run(cluster, scenario)
 
 
-def test_a_stream_says_when_the_cluster_has_no_majority(cluster: FakeCluster) -> None:
+@pytest.mark.parametrize("path", ["/v1/kv/a", "/v1/locks/a"])
+def test_a_long_poll_is_refused_only_while_the_majority_is_missing(cluster, monkeypatch, path):
+    monkeypatch.setattr(watches, "RECHECK_S", 0.01)
+
+    async def scenario(app, client):
+        lease = client.run(Transaction(ttl_ms=10_000)).revision
+        client.is_stale = True
+        for _ in range(3):
+            poll = Caller(app, f"{path}?after={lease}")
+            await poll.request
+            assert poll.status == 503
+        client.is_stale = False
+        client.write(Put(key=b"a", value=b"1"))
+        client.run(Lock(name=b"a", lease=lease))
+        monkeypatch.setattr(watches, "RECHECK_S", 10)
+        polls = [Caller(app, f"{path}?after={lease}") for _ in range(2)]
+        for poll in polls:
+            await poll.request
+            assert poll.status == 200
+
+    run(cluster, scenario)
+
+
+def test_a_new_stream_is_not_told_of_a_loss_of_the_majority_that_is_over(cluster):
+    async def scenario(app, client):
+        client.is_stale = True
+        first = Caller(app, "/v1/watch?after=10")
+        await settle()
+        assert first.take() == [("stale", {"stale": True})]
+        first.disconnect()
+        await first.request
+        await settle()
+        client.is_stale = False
+        client.write(Put(key=b"a", value=b"1"))
+        second = Caller(app, "/v1/watch?after=10")
+        await settle()
+        assert [name for name, _ in second.take()] == ["change"]
+
+    run(cluster, scenario)
+
+
+def test_a_stream_says_when_the_cluster_has_no_majority(cluster, monkeypatch):
+    monkeypatch.setattr(watches, "RECHECK_S", 0)
+
     async def scenario(app: Starlette, client: FakeClient) -> None:
         stream = Caller(app, "/v1/watch")
         await settle()
