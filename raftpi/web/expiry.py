@@ -31,7 +31,8 @@ LEASE_PARAMETER: Schema = {
 def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, object]:
     """Return a JSON body with the fields `ttl_s` and `lease` that the query gives.
 
-    Raises Problem or UsageError for a wrong name, a wrong number, or two values that differ.
+    Raises Problem or UsageError for a wrong name, a wrong number, two values that differ, or a time
+    to live together with a lease.
     """
     query = request.query_params
     for name in WRONG_NAMES:
@@ -47,7 +48,17 @@ def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, o
     for name, value in given:
         if fields.setdefault(name, value) != value:
             raise Problem(400, f"`{name}` is given twice, with different values", "failed")
+    if fields.get("ttl_s") is not None and fields.get("lease") is not None:
+        raise Problem(400, "give either a time to live or a lease, not both", "failed")
     return fields
+
+
+def refuse_expiry(request: Request, document: Mapping[str, object]) -> None:
+    """Raise Problem if the query or the JSON body asks for a time to live or a lease."""
+    for name in ("ttl", "ttl_s", "lease", *WRONG_NAMES):
+        if name in request.query_params or document.get(name) is not None:
+            detail = "for a key that expires, use PUT /v1/kv/{key} or POST /v1/transaction"
+            raise Problem(400, detail, "failed")
 
 
 def _seconds(text: str) -> float:

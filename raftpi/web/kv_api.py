@@ -19,7 +19,7 @@ from raftpi.client.text_commands import (
     parse_text_command,
     unchanged_reason,
 )
-from raftpi.command import Delete, Get, Item, List, NotWritten, Put, Written
+from raftpi.command import CompareAndSwap, Delete, Get, Item, List, NotWritten, Put, Written
 from raftpi.coordination import (
     Changed,
     ClientCommand,
@@ -62,7 +62,7 @@ from raftpi.web.endpoint import (
     read_result,
     require_admin,
 )
-from raftpi.web.expiry import DURATION, LEASE_PARAMETER, TTL_PARAMETERS, with_expiry
+from raftpi.web.expiry import DURATION, LEASE_PARAMETER, TTL_PARAMETERS, refuse_expiry, with_expiry
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
 from raftpi.web.tracing import note_write
 from raftpi.web.watches import SharedWatches, WatchStream, while_connected
@@ -176,15 +176,15 @@ def _names(header: str, revision: int) -> bool:
 @calls_cluster
 async def submit(request: Request) -> Response:
     """Run a command, which is either text or a JSON object with a field for each part."""
-    # The document may need many times the memory of the command, so it must not be kept here.
-    command = _parse_command(await json_object(request))
+    document = await json_object(request)
+    command = _parse_command(document)
+    if isinstance(command, Put | CompareAndSwap):
+        refuse_expiry(request, document)
+    del document  # it may need many times the memory of the command
     client = gateway_of(request).client
     if isinstance(command, Get | ListKeys):
         return JsonResponse(await _read(client, command))
     require_admin(request)
-    if not isinstance(command, Delete) and with_expiry(request, {}):
-        detail = "for a key that expires, use PUT /v1/kv/{key} or POST /v1/transaction"
-        raise Problem(400, detail, "failed")
     committed = await client.submit(command)
     note_write(committed.index, committed.voter_count)
     outcome = _outcome(committed)

@@ -128,8 +128,22 @@ def test_the_query_must_not_contradict_the_body(http):
 
 
 def test_a_text_command_does_not_pretend_that_its_key_expires(http):
-    assert http.post("/client/submit?ttl_s=5", json={"command": "SET k v"}).status_code == 400
+    for command in ("SET k v", "CAS k u v"):
+        for name in ("ttl", "ttl_s", "lease", "ttl_ms", "TTL", "expire"):
+            in_query = http.post(f"/client/submit?{name}=5", json={"command": command})
+            in_body = http.post("/client/submit", json={"command": command, name: 5})
+            assert (in_query.status_code, in_body.status_code) == (400, 400), name
     assert http.get("/v1/kv/k").status_code == 404
+    without = {"command": "SET k v", "ttl_s": None, "note": 5}
+    assert http.post("/client/submit", json=without).status_code == 200
+
+
+def test_a_time_to_live_together_with_a_lease_is_refused(cluster, http):
+    assert http.post("/v1/leases?ttl=5s").json()["lease"] == 11
+    for path in ("/v1/leases", "/v1/locks/door"):
+        assert http.post(f"{path}?ttl=5s&lease=11").status_code == 400
+        assert http.post(f"{path}?ttl_s=5", json={"lease": 11}).status_code == 400
+    assert cluster.client.index == 11
 
 
 def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestClient) -> None:
