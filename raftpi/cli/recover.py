@@ -411,7 +411,7 @@ def _make(
     state = LastingState(
         items=machine.lasting_items(),
         revision=max(held.last_index for held in survey.held),
-        level=machine.level,
+        level=best.level,
         longest_ttl_ms=max(held.longest_ttl_ms for held in survey.held),
     )
     term = max(held.term for held in survey.held)

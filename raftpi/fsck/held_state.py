@@ -5,12 +5,15 @@ of them are committed.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
+from raftpi.coordination import FEATURE_LEVEL, Lock, RaiseLevel, Transaction, unpack_extended
 from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, ProtocolError, StorageFailure
 from raftpi.fsck.check import check_is_directory
 from raftpi.kv.state_machine import KeyValueMachine
+from raftpi.kv.validation import TTL_LIMIT_MS
 from raftpi.node.startup import take_snapshot
 from raftpi.raft.configuration import Configuration
 from raftpi.raft.log import EntryKind, LogEntry
@@ -38,7 +41,7 @@ class HeldState:
     - `last_index`, `last_term`: the last entry that can be read
     - `term`: the highest known term
     - `key_count`: how many keys there are, without those of leases
-    - `longest_ttl_ms`: see `KeyValueMachine`
+    - `level`, `longest_ttl_ms`: see `KeyValueMachine`; also entries count that are not applied
     - `damage`: why a node does not start with this directory, or ""
     - `failed`: if it is not None, the keys are those before this entry
     """
@@ -50,6 +53,7 @@ class HeldState:
     last_term: int
     term: int
     key_count: int
+    level: int
     longest_ttl_ms: int
     damage: str
     failed: FailedEntry | None = None
@@ -70,7 +74,7 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
     is the state before that entry.
 
     Raises DirectoryRefused if it is no data directory or holds nothing, DamagedData if nobody knows
-    whose it is, NewerVersion, StorageFailure.
+    whose it is or its snapshot has no valid state, NewerVersion, StorageFailure.
     """
     directory = DataDirectory(disk, path)
     check_is_directory(disk, directory)
@@ -79,6 +83,7 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         raise DirectoryRefused(f"{path} is empty")
     identity, damage = found.identity, ""
     file: SnapshotReader | None = None
+    lost: Sequence[LogEntry] = ()
     try:
         contents = read_contents(disk, directory, found)
         entries: Sequence[LogEntry] = contents.snapshots.entries
@@ -91,9 +96,15 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         replay = read_until_damage(disk, directory, identity)
         snapshot_index = file.meta.index if file is not None else 0
         missing_count = replay.end.span.base_index - snapshot_index
-        entries = () if missing_count > 0 else replay.entries[-missing_count:]
+        if missing_count > 0:
+            entries, lost = (), replay.entries
+        else:
+            entries = replay.entries[-missing_count:]
         term = replay.end.hard_state.term
     machine, failed = _state_after(file, entries)
+    if failed is not None:
+        lost = entries[-failed.lost_count :]
+    level, longest_ttl_ms = _level_and_longest_ttl_ms(machine, lost)
     configuration: Configuration | None = None
     last_index = last_term = 0
     if file is not None:
@@ -111,7 +122,8 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         last_term=last_term,
         term=max(term, last_term),
         key_count=sum(1 for _ in machine.lasting_items()),
-        longest_ttl_ms=machine.longest_ttl_ms,
+        level=level,
+        longest_ttl_ms=longest_ttl_ms,
         damage=damage,
         failed=failed,
     )
@@ -131,39 +143,69 @@ def _newest_valid_snapshot(
     return None
 
 
-def _restored(fresh: KeyValueMachine, file: SnapshotReader) -> KeyValueMachine:
-    restoration = fresh.restorer()
+def _restored(file: SnapshotReader) -> KeyValueMachine:
+    restoration = KeyValueMachine().restorer()
     try:
         take_snapshot(restoration, file)
-        return restoration.machine()
+        machine = restoration.machine()
+        _configure(machine, file.meta.configuration)
     except ProtocolError as error:
         raise DamagedData(f"{file.path} contains no valid state: {error}") from error
+    return machine
 
 
 def _state_after(
     file: SnapshotReader | None, entries: Sequence[LogEntry]
 ) -> tuple[KeyValueMachine, FailedEntry | None]:
     """Return the state after a snapshot and the entries, or before the first entry that fails."""
-    machine = KeyValueMachine()
-    if file is not None:
-        machine = _restored(machine, file)
-        _configure(machine, file.meta.configuration)
+    outcome = _replay(file, entries)
+    if isinstance(outcome, KeyValueMachine):
+        return outcome, None
+    # The entry may have changed a part of the state before it failed.
+    before = _replay(file, entries[: -outcome.lost_count])
+    assert isinstance(before, KeyValueMachine)
+    return before, outcome
+
+
+def _replay(
+    file: SnapshotReader | None, entries: Sequence[LogEntry]
+) -> KeyValueMachine | FailedEntry:
+    machine = KeyValueMachine() if file is None else _restored(file)
     for position, entry in enumerate(entries):
         try:
             _apply(machine, entry)
         except (NewerVersion, MemoryError):
             raise
         except Exception as error:  # noqa: BLE001  # any bug of the state machine
-            failed = FailedEntry(
+            return FailedEntry(
                 index=entry.index,
                 lost_count=len(entries) - position,
                 reason=f"{type(error).__name__}: {error}",
             )
-            break
-    else:
-        return machine, None
-    del machine  # the entry may have changed a part of it
-    return _state_after(file, entries[: -failed.lost_count])[0], failed
+    return machine
+
+
+def _level_and_longest_ttl_ms(
+    machine: KeyValueMachine, lost: Sequence[LogEntry]
+) -> tuple[int, int]:
+    """Return the highest values that the machine can have after entries that it has not applied.
+
+    Other nodes, or an earlier release, may have applied them and granted their locks.
+    """
+    level, longest_ttl_ms = machine.level, machine.longest_ttl_ms
+    ttls_ms = {lease: ttl_us // 1000 for lease, ttl_us in machine.lease_ttls().items()}
+    for entry in lost:
+        if entry.kind is not EntryKind.EXTENDED:
+            continue
+        with suppress(Exception):  # it is malformed, or the bug is in the decoder
+            _, command = unpack_extended(entry.command)
+            if isinstance(command, RaiseLevel):
+                level = max(level, min(command.level, FEATURE_LEVEL))
+            elif isinstance(command, Transaction) and command.ttl_ms <= TTL_LIMIT_MS:
+                ttls_ms[entry.index] = command.ttl_ms
+            elif isinstance(command, Lock):
+                longest_ttl_ms = max(longest_ttl_ms, ttls_ms.get(command.lease, 0))
+    return level, longest_ttl_ms
 
 
 def _apply(machine: KeyValueMachine, entry: LogEntry) -> None:

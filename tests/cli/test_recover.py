@@ -9,10 +9,11 @@ import pytest
 
 from raftpi.cli import rejoin
 from raftpi.command import RECOVERED_INDEX_STEP, Put, Stamp, pack_command
+from raftpi.coordination import Lock, RaiseLevel, Transaction, pack_extended
 from raftpi.fsck.held_state import read_held_state
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.configuration import Member
-from raftpi.raft.log import LogEntry
+from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.store import NodeStorage
 from tests.cli.conftest import Run
@@ -316,6 +317,41 @@ def test_the_state_before_a_failed_entry_is_used_only_on_request(words, run, tmp
     held, machine = read_held_state(RealDisk(), str(data))
     assert [item.key for item in machine.lasting_items()] == [b"k2"]
     assert (held.failed, held.last_index) == (None, 4 + RECOVERED_INDEX_STEP)
+
+
+@pytest.mark.parametrize("failed_index", [2, 4, 6])
+def test_locks_in_lost_entries_delay_those_of_the_new_cluster(
+    run, cluster, tmp_path, monkeypatch, failed_index
+):
+    """The feature level and the lease may each be before or after the entry that fails."""
+    put = Put(key=b"k", value=b"v")
+    commands = {
+        2: put,
+        3: RaiseLevel(level=2),
+        4: put,
+        5: Transaction(ttl_ms=150_000),
+        6: put,
+        7: Lock(name=b"heater", lease=5),
+        8: Transaction(ttl_ms=900_000),  # it requests no lock
+    }
+    store = board(tmp_path / "data", 1, 0)
+    for index, command in commands.items():
+        stamp = None if isinstance(command, RaiseLevel) else Stamp(7, index, index, 0)
+        kind, pack = (
+            (EntryKind.COMMAND, pack_command)
+            if command is put
+            else (EntryKind.EXTENDED, pack_extended)
+        )
+        entry = LogEntry(index=index, term=1, kind=kind, command=pack(stamp, command))
+        store.append((batch(entry),))
+    store.close()
+    break_entry(monkeypatch, failed_index)
+    assert run("recover", "--config", str(config(tmp_path)), BEFORE, *MAKE)[0] == 0
+    held, machine = read_held_state(RealDisk(), str(tmp_path / "data"))
+    assert held.last_index == 8 + RECOVERED_INDEX_STEP
+    assert (machine.level, machine.longest_ttl_ms) == (2, 150_000)
+    [pause_us] = machine.lease_ttls().values()
+    assert pause_us >= 150_000_000
 
 
 def test_the_only_voter_goes_on_from_its_snapshot_after_a_failed_entry(

@@ -14,7 +14,7 @@ from raftpi.errors import DamagedData, DirectoryRefused, NoSpace, ProtocolError
 from raftpi.fsck.held_state import read_held_state
 from raftpi.fsck.new_cluster import NewCluster, finish_cluster, found_cluster
 from raftpi.fsck.repair import check_directory_state, set_aside
-from raftpi.kv.first_state import LastingState
+from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.startup import restore_machine
 from raftpi.raft.log import EntryKind, LogEntry
@@ -253,6 +253,27 @@ def test_what_a_directory_holds() -> None:
     assert replace(held, last_term=3).position > replace(held, last_index=9).position
     later = replace(held, last_index=RECOVERED_INDEX_STEP, last_term=1)
     assert later.position > held.position
+
+
+def test_a_snapshot_with_invalid_settings_is_damaged_data(monkeypatch):
+    disk = MemoryDisk()
+    # Only the configuration has them, so the blocks of the state are valid.
+    monkeypatch.setattr(
+        "raftpi.fsck.new_cluster.first_blocks",
+        lambda state, index, _, election_us: first_blocks(state, index, b"", election_us),
+    )
+    found_cluster(
+        disk,
+        DIRECTORY,
+        node_id=NODE_ID,
+        name=NAME,
+        state=LastingState(items=ITEMS, revision=4, level=2),
+        before=replace(configuration(), machine_settings=b"invalid"),
+        term=3,
+        new_id=count(1000).__next__,
+    )
+    with pytest.raises(DamagedData, match="contains no valid state"):
+        read_held_state(disk, DIRECTORY)
 
 
 def test_a_damaged_directory_is_read_up_to_the_damage() -> None:
