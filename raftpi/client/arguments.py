@@ -70,7 +70,7 @@ def _in_us(time_s: float, what: str, rule: str = "be above 0") -> int:
     try:
         if 0 < time_s < LONGEST_S:
             return max(1, int(time_s * 1_000_000))
-    except TypeError:
+    except (TypeError, ArithmeticError):
         raise UsageError(f"{what} must be a number of seconds, not {time_s!r}") from None
     if time_s >= LONGEST_S:
         raise UsageError(f"{what} must be below {LONGEST_S:,} s")

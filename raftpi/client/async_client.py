@@ -120,6 +120,9 @@ class AsyncClient:
         if self._loop is asyncio.get_running_loop():
             for caller in background:
                 await caller.is_done.wait()
+            callbacks = self._callbacks - {asyncio.current_task()}
+            if callbacks:
+                await asyncio.wait(callbacks, timeout=self._timeout_us / 1_000_000)
         if self._connections is not None:
             self._connections.close()
             self._connections = None

@@ -14,6 +14,7 @@ import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from contextvars import copy_context
 from os import PathLike
 from types import TracebackType
 from typing import Concatenate, ParamSpec, TypeVar
@@ -54,7 +55,7 @@ from raftpi.status import EntryTimes, NodeStatus, Offline
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 from raftpi.transport.keys import ClientKey
 
-# How long `close` waits until the leases are ended.
+# How long `close` waits until the leases are ended, besides the timeout of the client.
 CLOSING_S = 1.0
 
 P = ParamSpec("P")
@@ -171,8 +172,10 @@ class Client:
         self._leases.close()
         thread = self._lease_thread
         # Python may call this from `__del__`: in any thread, or when no other thread runs any more.
-        if thread not in (None, threading.current_thread()) and not sys.is_finalizing():
-            thread.join(CLOSING_S)
+        # A signal handler may call it before the thread has started.
+        is_other = thread not in (None, threading.current_thread())
+        if thread is not None and is_other and thread.is_alive() and not sys.is_finalizing():
+            thread.join(CLOSING_S + self._timeout_us / 1_000_000)
 
     # --- keys and values --------------------------------------------------------------------
 
@@ -749,16 +752,24 @@ class Client:
     @staticmethod
     def _in_background(on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
         """Return a function that calls `on_lost` in a new thread, so that no renewal waits."""
-        if function_or_none(on_lost, "on_lost") is None:
+        if on_lost is None:
             return None
+        function_or_none(on_lost, "on_lost")
         if inspect.iscoroutinefunction(on_lost):
             raise UsageError("on_lost is a coroutine function, which only AsyncClient can run")
 
         def report(loss: T) -> None:
-            thread = threading.Thread(target=on_lost, args=(loss,), name="raftpi on_lost")
+            thread = threading.Thread(
+                target=copy_context().run, args=(on_lost, loss), name="raftpi on_lost"
+            )
             thread.daemon = False  # it may switch something off
-            with suppress(RuntimeError):  # Python is ending
-                thread.start()
+            # In `atexit`, this thread counts as ended, and Python would wait for no new one.
+            if threading.current_thread().is_alive():
+                with suppress(RuntimeError):  # too many, or in Python 3.12 the main one has ended
+                    thread.start()
+                    return
+            with suppress(Exception):  # the renewals must go on
+                on_lost(loss)
 
         return report
 

@@ -61,6 +61,8 @@ def submit(
     caller: Caller, operation: Operation, timeout_us: int, on_pending: OnPending | None = None
 ) -> Steps[Committed]:
     """Run a write operation once, in the session of the caller or in a new one."""
+    if not isinstance(operation, Put | Delete | CompareAndSwap):
+        raise UsageError(f"{type(operation).__name__} is no operation of raftpi.command")
     reply, result = yield from commit(caller, operation, timeout_us, on_pending)
     assert isinstance(result, Written | NotWritten)
     return Committed(

@@ -38,6 +38,7 @@ from raftpi.errors import (
     Unavailable,
     UsageError,
 )
+from raftpi.kv.validation import NO_LEASE_ZERO, lacks_lease
 from raftpi.transport.client_protocol import (
     DiscoverReply,
     DiscoverRequest,
@@ -47,7 +48,7 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
 )
 
-# The end of a lease that goes on in the background: how long one attempt may take, and the attempts
+# The end of a lease that goes on in the background: how long one attempt may take, and how long
 # when the client is closed.
 END_US = 1_000_000
 CLOSING_US = 500_000
@@ -74,6 +75,10 @@ def run_command(
     may_repeat: bool = False,
 ) -> Steps[ExtendedResult]:
     """Run a command, and return its result. `may_repeat`: see `commit`."""
+    if not isinstance(command, ClientCommand):
+        raise UsageError(f"{type(command).__name__} is no command of raftpi.coordination")
+    if lacks_lease(command):  # a leader of an earlier release would accept it, and end
+        raise Refused(NO_LEASE_ZERO)
     try:
         _, result = yield from commit(
             caller, command, timeout_us, on_pending, may_repeat=may_repeat
@@ -303,7 +308,7 @@ def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     if next_us <= now_us:
         yield from _renew(caller, leases)
     elif leases.ending:
-        trust = next(iter(leases.ending.values()))
+        trust = list(leases.ending.values())[0]  # noqa: RUF015  # other threads add some
         timeout_us = min(next_us - now_us, END_US)
         is_ended = yield from _try(caller, EndLease(lease=trust.lease), timeout_us)
         if is_ended or caller.now_us() >= trust.trusted_until_us:  # then it ends by itself
@@ -313,11 +318,11 @@ def maintain(caller: Caller, leases: RenewedLeases) -> Steps[None]:
 
 
 def finish(caller: Caller, leases: RenewedLeases) -> Steps[None]:
-    """End the remaining leases of a closed client, as far as that is possible quickly."""
+    """End the remaining leases of a closed client, as long as the cluster answers quickly."""
     leases.is_finishing = True
-    until_us = caller.now_us() + CLOSING_US
     for lease in list(leases.ending):
-        yield from _try(caller, EndLease(lease=lease), max(0, until_us - caller.now_us()))
+        if not (yield from _try(caller, EndLease(lease=lease), CLOSING_US)):
+            return
 
 
 def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:

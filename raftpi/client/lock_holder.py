@@ -3,7 +3,8 @@
 The cluster decides between lock objects. Threads or tasks that share one object take turns here
 first, and only the one whose turn it is asks the cluster. A turn does not end when the lock is
 lost, but when it is released and its `with` block has ended. So `check` never shows a thread the
-lock that another thread has got meanwhile.
+lock that another thread has got meanwhile. Only outside a block, a program need not release a lock
+after LockLost.
 
 The generators are calls as `caller.py` describes them, so `Lock` and `AsyncLock` share all of this.
 """
@@ -11,6 +12,7 @@ The generators are calls as `caller.py` describes them, so `Lock` and `AsyncLock
 import os
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 from weakref import WeakSet
@@ -31,13 +33,17 @@ Worker: TypeAlias = "Thread | Task[object]"
 Workers: TypeAlias = tuple[Worker, ...]
 NewMutex: TypeAlias = Callable[[], AbstractContextManager[object]]
 
+# In `on_lost`: which lock object has lost which claim.
+_REPORTED_LOSS: ContextVar[tuple[object, object]] = ContextVar("loss", default=(None, None))
+
 
 @dataclass(eq=False, slots=True)
 class _Turn:
     """The use of a lock object by one thread or task, from `acquire` to `release`.
 
     `claim` is its latest request to the cluster. `is_entered`: it is in a `with` block.
-    `knows_loss`: LockLost was raised.
+    `is_competed`: it has waited for another turn, or another for it. `knows_loss`: LockLost was
+    raised.
     """
 
     workers: Workers
@@ -45,6 +51,8 @@ class _Turn:
     claim: LockClaim | None = None
     is_acquiring: bool = True
     is_entered: bool = False
+    is_competed: bool = False
+    is_released: bool = False
     knows_loss: bool = False
 
     @property
@@ -52,6 +60,11 @@ class _Turn:
         return all(
             not one.is_alive() if hasattr(one, "is_alive") else one.done() for one in self.workers
         )
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the program knows that the lock is lost, and may never release it."""
+        return self.knows_loss and not (self.is_acquiring or self.is_entered)
 
     @property
     def is_left_behind(self) -> bool:
@@ -100,7 +113,7 @@ class LockHolder:
         self._mutex = self._new_mutex()
         self._turns: list[_Turn] = []
         self._had_turn: WeakSet[Worker] = WeakSet()
-        self._is_shared = False
+        self._was_competed = False
 
     def _locked(self) -> AbstractContextManager[object]:
         if self._process_id != os.getpid():
@@ -114,10 +127,10 @@ class LockHolder:
         """Whether the lock is neither held nor lost."""
         return self.claim is None or not self.claim.token
 
-    @property
-    def is_in_use(self) -> bool:
-        """Whether anybody has this object or waits for it."""
-        return self.is_candidate or bool(self._turns)
+    def is_in_use(self, now_us: int) -> bool:
+        """Return whether anybody holds the lock with this object, or waits for it."""
+        is_wanted = self.is_candidate or any(turn.is_acquiring for turn in self._turns)
+        return is_wanted or self.left_us(now_us) > 0
 
     def left_us(self, now_us: int) -> int:
         """Return how long the lock is held if the cluster does not answer any more, or 0."""
@@ -179,7 +192,7 @@ class LockHolder:
             claim = yield from self._unless_withdrawn(request)
             self._accept(claim, turn, leases, enters=enters)
         except BaseException:
-            if turn.claim is not None and turn.claim.token:  # KeyboardInterrupt, or `withdraw`
+            if turn.claim is not None and turn.claim.token:  # it was granted, but not accepted
                 leases.end(turn.claim.lease, "it is released")
             with self._locked():
                 self.is_candidate = self._is_withdrawn = turn.is_acquiring = False
@@ -196,7 +209,7 @@ class LockHolder:
             self.claim, self.token = claim, claim.token
             self._is_for_anybody, self.is_candidate = self.is_candidate, False
             turn.is_entered |= enters
-            turn.is_acquiring = turn.knows_loss = False
+            turn.is_acquiring = turn.is_released = turn.knows_loss = False
         if self._on_lost is not None:
             leases.listen(claim.lease, lambda: self._report_loss(claim))
 
@@ -218,15 +231,18 @@ class LockHolder:
                         turn.is_acquiring, turn.wake, turn.claim = True, caller.wake, None
                         return turn
                     self._end(turn)
-            elif not turn.is_entered and (is_own or turn.is_left_behind or self._is_for_anybody):
+            elif not turn.is_entered and (is_own or self._is_for_anybody):
                 if is_held:
                     turn.workers, turn.is_entered = workers, True
                     return None
                 self._end(turn)
-                if not turn.knows_loss:  # the program counts on having held it all the time
+                if not (turn.knows_loss or turn.is_released):  # it counts on having held it
                     raise self._loss()
-        self._is_shared |= bool(self._turns)
         self._turns.append(_Turn(workers, caller.wake))
+        if len(self._turns) > 1:
+            self._was_competed = self._turns[0].is_competed = self._turns[-1].is_competed = True
+        if len(self._turns) == 2 and self._turns[0].is_given_up:
+            self._end(self._turns[0])
         return self._turns[-1]
 
     def _wait_for_turn(self, caller: Caller, turn: _Turn) -> Steps[int | None]:
@@ -241,7 +257,7 @@ class LockHolder:
             if caller.is_closing():
                 raise Unavailable("the client was closed")
             if now_us >= until_us:
-                raise LockTaken(f"another thread or task holds the lock {self._shown_name}")
+                raise LockTaken(f"another thread or task has not released {self._shown_name}")
             yield until_us
 
     def _unless_withdrawn(self, steps: Steps[T]) -> Steps[T]:
@@ -262,7 +278,10 @@ class LockHolder:
 
     def _report_loss(self, claim: LockClaim) -> None:
         if claim.token and self._on_lost is not None:  # otherwise it was released
-            self._on_lost(LockLost(f"the lock {self._shown_name} is lost: {claim.lease.loss}"))
+            context = copy_context()
+            context.run(_REPORTED_LOSS.set, (self, claim))
+            loss = LockLost(f"the lock {self._shown_name} is lost: {claim.lease.loss}")
+            context.run(self._on_lost, loss)
 
     # --- releasing --------------------------------------------------------------------------
 
@@ -286,27 +305,54 @@ class LockHolder:
             claim = self.claim if self.left_us(caller.now_us()) else None
             if claim is not None:
                 claim.release()
-            if not turn.is_entered:
-                self._end(turn)
-        if claim is not None:
-            yield from lease_calls.release(caller, leases, claim, self.ttl_us, timeout_us)
+            turn.is_released = True
+        try:
+            if claim is not None:
+                turn.claim = None  # its lease goes to the next lock
+                yield from lease_calls.release(caller, leases, claim, self.ttl_us, timeout_us)
+        except KeyboardInterrupt:
+            if claim is not None:
+                leases.end(claim.lease, "it is released")
+            raise
+        finally:
+            with self._locked():
+                if turn.is_released and not (turn.is_entered or turn.is_acquiring):
+                    self._end(turn)
+
+    def abandon(self, leases: RenewedLeases, workers: Workers, *, leaves: bool) -> None:
+        """Give up the lock of these workers, because KeyboardInterrupt has ended a call anywhere.
+
+        `leaves`: their `with` block has ended, or will not begin.
+        """
+        with self._locked():
+            for turn in self._turns[:1]:
+                if _is_among(workers, turn):
+                    if turn.claim is not None:
+                        leases.end(turn.claim.lease, "the program was interrupted")
+                    turn.is_acquiring = False
+                    turn.is_entered &= not leaves
+                    if not turn.is_entered:
+                        self._end(turn)
 
     def _is_repeated_release(self, workers: Workers, turn: _Turn) -> bool:
         """Return whether these workers mean their own turn, which is over, and not this one.
 
-        As long as nobody competes for the object, one thread of a pool may acquire it and any other
-        one release it.
+        Without competition that is not assumed: in a pool, one thread may acquire the lock and any
+        other one release it.
         """
-        return (
-            (self._is_shared or turn.is_entered)
-            and any(one in self._had_turn for one in workers)
-            and not (_is_among(workers, turn) or turn.is_left_behind)
-        )
+        if _is_among(workers, turn):
+            return False
+        holder, lost = _REPORTED_LOSS.get()
+        if holder is self:
+            return turn.claim is not lost
+        is_competed = turn.is_competed or (turn.is_entered and self._was_competed)
+        has_had_turn = any(one in self._had_turn for one in workers)
+        return is_competed and has_had_turn and not turn.is_left_behind
 
     def withdraw(self) -> LockClaim | None:
         """End the wait of a candidate. Return its request, which the cluster may know."""
         with self._locked():
-            if not self.is_candidate:
+            if not (self.is_candidate or any(turn.is_acquiring for turn in self._turns[:1])):
                 return None
             self._is_withdrawn = True
             for turn in self._turns[:1]:
@@ -320,11 +366,11 @@ class LockHolder:
             self._end(self._turns[0])
 
     def _end(self, turn: _Turn) -> None:
-        if turn in self._turns:  # not after a fork
+        if turn in self._turns:  # unless it has ended already, or the process has forked
             self._turns.remove(turn)
-        self._had_turn.update(turn.workers)
-        for following in self._turns[:1]:
-            following.wake()
+            self._had_turn.update(turn.workers)
+            for following in self._turns[:1]:
+                following.wake()
 
 
 def resign(

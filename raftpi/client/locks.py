@@ -5,7 +5,6 @@ or task has a lock in `lock_holder.py`.
 """
 
 import inspect
-import sys
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
@@ -29,6 +28,18 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _NOT_GIVEN: Any = object()
+# An observer asks its node at most this often while nothing changes.
+SHORTEST_OBSERVING_US = 250_000
+
+
+def _returns_coroutine(method: T) -> T:
+    """Mark a method that must know who calls it, and so cannot be `async def`, as one.
+
+    Then `unittest.mock` and others who ask treat it alike.
+    """
+    if hasattr(inspect, "markcoroutinefunction"):  # from Python 3.12 on
+        inspect.markcoroutinefunction(method)
+    return method
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -304,9 +315,13 @@ class Lock(LockView):
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            self._check_at_exit(kind)
-        finally:
-            self._release(leaves=True)
+            try:
+                self._check_at_exit(kind)
+            finally:
+                self._release(leaves=True)
+        except (KeyboardInterrupt, SystemExit):
+            self._holder.abandon(self._client._leases, self._client._workers(), leaves=True)
+            raise
 
     def acquire(self) -> bool:
         """Wait until this lock is held, and return True.
@@ -334,7 +349,11 @@ class Lock(LockView):
     def _acquire(self, *, enters: bool) -> None:
         client, workers = self._client, self._client._workers()
         leases = client._renewed_leases()
-        client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+        try:
+            client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+        except (KeyboardInterrupt, SystemExit):
+            self._holder.abandon(leases, workers, leaves=enters)
+            raise
 
     def _release(self, *, leaves: bool) -> None:
         client, workers = self._client, self._client._workers()
@@ -371,8 +390,9 @@ class AsyncLock(LockView):
         try:
             self._check_at_exit(kind)
         finally:
-            await self._release(leaves=True)
+            await self._release((), leaves=True)
 
+    @_returns_coroutine
     def acquire(self) -> Coroutine[Any, Any, bool]:
         """See `Lock.acquire`. If the task is cancelled, the lock is released in the background.
 
@@ -381,12 +401,10 @@ class AsyncLock(LockView):
         """
         return self._acquire(self._client._workers(), enters=False)
 
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(acquire)
-
-    async def release(self) -> None:
+    @_returns_coroutine
+    def release(self) -> Coroutine[Any, Any, None]:
         """See `Lock.release`."""
-        await self._release(leaves=False)
+        return self._release(self._client._workers(), leaves=False)
 
     async def wait_lost(self, timeout_s: float | None = None) -> bool:
         """See `Lock.wait_lost`."""
@@ -401,10 +419,10 @@ class AsyncLock(LockView):
         await client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
         return True
 
-    async def _release(self, *, leaves: bool) -> None:
+    async def _release(self, creators: Workers, *, leaves: bool) -> None:
         client = self._client
         if not client._is_closed:
-            workers = client._workers()
+            workers = client._workers() + creators
             await client._run(
                 self._holder.release, client._leases, workers, client._timeout_us, leaves=leaves
             )
@@ -417,7 +435,7 @@ class ElectionView:
     """What is common to `Election` and `AsyncElection`."""
 
     def __init__(self, name: Text, ttl_s: float) -> None:
-        ttl_in_us(ttl_s)
+        self._ttl_us = ttl_in_us(ttl_s)
         self._name = to_bytes(name, "name")
         self._ttl_s = ttl_s
         # Of each `stand` that waits or leads.
@@ -428,7 +446,7 @@ class ElectionView:
         for holder in list(self._holders):
             if holder.is_held_by(workers, clock.now_us()):
                 raise UsageError("this program leads already")
-            if not holder.is_in_use:
+            if not holder.is_in_use(clock.now_us()):
                 with suppress(ValueError):  # another thread has removed it
                     self._holders.remove(holder)
         lock._holder.is_candidate = True
@@ -486,7 +504,7 @@ class Election(ElectionView):
         Without it, nothing is yielded then.
         """
         with self._client.watch_locks(self._name, after=0, exact=True) as watch:
-            observer = _Observer(watch._state, unknown)
+            observer = _Observer(watch._state, self._ttl_us, unknown)
             for event in watch:
                 yield from observer.news(event)
 
@@ -497,27 +515,37 @@ class AsyncElection(ElectionView):
     def __init__(self, client: "AsyncClient", name: Text, ttl_s: float) -> None:
         super().__init__(name, ttl_s)
         self._client = client
+        self._resigned_count = 0
 
-    async def stand(
+    @_returns_coroutine
+    def stand(
         self,
         value: Text,
         wait_s: float | None = None,
         *,
         on_lost: Callable[[LockLost], object] | None = None,
-    ) -> AsyncLock:
-        """See `Election.stand`."""
-        client = self._client
-        lock = client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost)
-        self._add(lock, client._workers())
-        await lock.acquire()
-        return lock
+    ) -> Coroutine[Any, Any, AsyncLock]:
+        """See `Election.stand`. `resign` ends it also if no task has begun to run it."""
+        client, creators, resigned_count = (
+            self._client,
+            self._client._workers(),
+            self._resigned_count,
+        )
+
+        async def stand() -> AsyncLock:
+            lock = client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost)
+            self._add(lock, client._workers() + creators)
+            if resigned_count != self._resigned_count:
+                lock._holder.withdraw()
+            await lock._acquire(creators, enters=False)
+            return lock
+
+        return stand()
 
     async def resign(self) -> None:
         """See `Election.resign`."""
-        import asyncio  # not above: programs with `Client` start faster without it
-
         client = self._client
-        await asyncio.sleep(0)  # a task for `stand` may just have been created
+        self._resigned_count += 1
         if not client._is_closed:
             holders = list(self._holders)
             await client._run(lock_holder.resign, client._leases, holders, client._timeout_us)
@@ -537,7 +565,7 @@ class AsyncElection(ElectionView):
     async def observe(self, *, unknown: Any = _NOT_GIVEN) -> AsyncIterator[Leader | Any]:
         """See `Election.observe`."""
         async with self._client.watch_locks(self._name, after=0, exact=True) as watch:
-            observer = _Observer(watch._state, unknown)
+            observer = _Observer(watch._state, self._ttl_us, unknown)
             async for event in watch:
                 for leader in observer.news(event):
                     yield leader
@@ -546,7 +574,9 @@ class AsyncElection(ElectionView):
 class _Observer:
     """Turns the events of a lock into what `observe` yields."""
 
-    def __init__(self, state: WatchState, unknown: object) -> None:
+    def __init__(self, state: WatchState, ttl_us: int, unknown: object) -> None:
+        # A node that hangs must not hide a new leader for much longer than one can hang itself.
+        state.wait_us = min(state.wait_us, max(ttl_us // 4, SHORTEST_OBSERVING_US))
         self._state = state
         self._unknown = unknown
         self._last: object = _NOT_GIVEN
@@ -579,7 +609,7 @@ def lease_id(lease: LeaseView | int | None, ttl_s: float | None = None) -> int:
 
     Raises LeaseLost if it is lost, and UsageError if there is also a time to live.
     """
-    if lease is None:
+    if lease is None or lease == 0:
         return 0
     if ttl_s is not None:
         raise UsageError("a key has a lease or a time to live of its own, not both")

@@ -146,8 +146,6 @@ class WriteCall:
 def _pack_any_command(stamp: Stamp, operation: Operation | ClientCommand) -> bytes:
     if isinstance(operation, Put | Delete | CompareAndSwap):
         return pack_command(stamp, operation)
-    if not isinstance(operation, ClientCommand):
-        raise TypeError(f"{operation!r} is no operation")
     command = pack_extended(stamp, operation)
     unpack_extended(command)
     return command

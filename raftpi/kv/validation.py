@@ -60,6 +60,8 @@ COMMAND_OVERHEAD_BYTES = 96
 # The longest time to live of a lease: a year.
 TTL_LIMIT_MS = 365 * 24 * 60 * 60 * 1000
 
+NO_LEASE_ZERO = "there is no lease 0"
+
 # The four numbers of the command's stamp, the key and the value.
 ParsedPut = tuple[int, int, int, int, bytes, bytes]
 
@@ -255,7 +257,7 @@ def _extended_refusal(command: bytes, settings: MachineSettings) -> str:
     if pack_extended(stamp, parsed) != command:
         return "the command is not encoded in the shortest way"
     if lacks_lease(parsed):  # applying it would end a member of release 67c7934
-        return "there is no lease 0"
+        return NO_LEASE_ZERO
     names = _names(parsed)
     if isinstance(parsed, Transaction):
         names += [part.prefix for part in parsed.operations if isinstance(part, DeletePrefix)]

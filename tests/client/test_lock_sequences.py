@@ -23,7 +23,11 @@ from tests.client.test_locks import pass_s
 
 TTL_S = 0.15
 WORKER_COUNT, STEP_COUNT = 5, 10
-WAYS = ("with", "acquire", "acquire, with", "nested", "error", "release twice")
+# By seed. Nobody can tell a late release from one for the thread that has just used `acquire`.
+WAYS = (
+    ("with", "nested", "error", "acquire", "acquire, with"),
+    ("with", "nested", "error", "release twice"),
+)
 EXPECTED = (LockLost, Timeout, Unavailable, UsageError, ZeroDivisionError)
 SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(4, 500))]
 
@@ -57,10 +61,10 @@ class Room:
             yield TTL_S / 2 if is_lost else random.uniform(0, 0.003)
             if lock.token != token:
                 self.faults.append("the object shows the lock of somebody else")
-            lock.check()
         finally:
             with self._mutex:
                 self._inside[lock] -= 1
+        lock.check()
 
 
 @pytest.fixture
@@ -99,7 +103,10 @@ def judge(room: Room) -> None:
 def make_locks(clients) -> list:
     """Return two objects of the client that stays, and one of the client that is closed."""
     stays, closes = clients
-    return [stays.lock("a", TTL_S), stays.lock("a", TTL_S, wait_s=0.02), closes.lock("a", TTL_S)]
+    locks = [stays.lock("a", TTL_S), stays.lock("a", TTL_S, wait_s=0.02), closes.lock("a", TTL_S)]
+    for lock in locks:
+        lock._holder._was_competed = True  # before that, any `release` counts
+    return locks
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -114,7 +121,7 @@ def test_threads(cluster: FakeCluster, room: Room, seed: int) -> None:
                 raise ZeroDivisionError
 
     def step(lock, way: str, random: Random) -> None:
-        if way in ("acquire", "release twice"):
+        if way == "acquire":
             lock.acquire()
             try:
                 stay(lock, way, random)
@@ -135,7 +142,7 @@ def test_threads(cluster: FakeCluster, room: Room, seed: int) -> None:
             if random.random() < 0.02:
                 closes.close()
             with suppress(*EXPECTED):
-                step(random.choice(locks), random.choice(WAYS), random)
+                step(random.choice(locks), random.choice(WAYS[seed % 2]), random)
 
     with Client(cluster.endpoints) as stays, Client(cluster.endpoints) as closes:
         locks = make_locks((stays, closes))
@@ -158,8 +165,10 @@ def test_tasks(cluster: FakeCluster, room: Room, seed: int) -> None:
                 raise ZeroDivisionError
 
     async def step(lock, way: str, random: Random) -> None:
-        if way in ("acquire", "release twice"):
-            await (asyncio.wait_for(lock.acquire(), 10) if way == "acquire" else lock.acquire())
+        if way == "acquire":
+            await (
+                asyncio.wait_for(lock.acquire(), 10) if random.random() < 0.5 else lock.acquire()
+            )
             try:
                 await stay(lock, way, random)
             finally:
@@ -181,7 +190,7 @@ def test_tasks(cluster: FakeCluster, room: Room, seed: int) -> None:
             cancel_s = random.uniform(0, 0.02) if random.random() < 0.3 else None
             with suppress(TimeoutError, *EXPECTED):
                 async with asyncio.timeout(cancel_s):
-                    await step(random.choice(locks), random.choice(WAYS), random)
+                    await step(random.choice(locks), random.choice(WAYS[seed % 2]), random)
 
     async def scenario() -> None:
         async with (

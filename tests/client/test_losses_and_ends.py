@@ -3,6 +3,8 @@
 import asyncio
 import queue
 import signal
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,8 +15,8 @@ from raftpi.client import AsyncClient, Client
 from raftpi.errors import LeaseLost, LockLost, Unavailable, UsageError
 from raftpi.transport.client_protocol import RenewRequest, WatchRequest
 from tests.client.fake_node import FakeCluster
-from tests.client.test_locks import SHORT_S, silent, wait_until
-from tests.client.test_shared_locks import own, pool, until, waiting_count  # noqa: F401
+from tests.client.test_locks import SHORT_S, pass_s, silent, wait_until
+from tests.client.test_shared_locks import lose, own, pool, until, waiting_count  # noqa: F401
 
 # ruff: noqa: F811  # fixtures
 
@@ -96,6 +98,45 @@ def test_a_callback_that_waits_stops_no_renewal(cluster, own) -> None:
         may_end.set()
 
 
+def test_a_late_release_in_a_callback_leaves_the_next_lock_alone(cluster, own) -> None:
+    is_held_again, is_released = threading.Event(), threading.Event()
+
+    def release_late(loss: LockLost) -> None:
+        is_held_again.wait(10)
+        lock.release()
+        is_released.set()
+
+    lock = own.lock("heater", SHORT_S, on_lost=release_late)
+    with pytest.raises(LockLost), lock:
+        lose(cluster, lock)
+    with lock:
+        is_held_again.set()
+        assert is_released.wait(10)
+        lock.check()
+
+
+def test_a_callback_runs_to_its_end_when_the_program_ends(cluster) -> None:
+    program = """if True:
+        import asyncio, atexit, sys, time
+        from raftpi.client import AsyncClient, Client
+
+        async def switch_off(loss):
+            await asyncio.sleep(0.1)
+            print("task")
+
+        async def main():
+            async with AsyncClient(sys.argv[1:]) as client:
+                await client.lease(30, on_lost=switch_off)
+
+        asyncio.run(main())
+        client = Client(sys.argv[1:])
+        atexit.register(client.close)
+        client.lease(30, on_lost=lambda loss: (time.sleep(0.1), print("thread")))
+    """
+    command = [sys.executable, "-c", program, *cluster.endpoints]
+    assert subprocess.check_output(command, text=True).split() == ["task", "thread"]
+
+
 def test_a_callback_may_be_a_coroutine_only_with_asyncio(cluster, own) -> None:
     async def scenario() -> None:
         losses = asyncio.Queue()
@@ -148,6 +189,14 @@ def test_a_signal_handler_may_close_the_client(cluster: FakeCluster, own, pool, 
             assert own.locks()[0].waiting_count == 0
     finally:
         signal.signal(signal.SIGUSR1, before)
+
+
+def test_closing_ends_all_leases_as_long_as_the_cluster_answers(cluster, make_client) -> None:
+    with make_client(cluster.endpoints) as client:
+        for _ in range(8):
+            client.lease(30)
+        cluster.nodes[1].script = lambda node, request: pass_s(0.1)
+    assert not cluster.machine.lease_ttls()
 
 
 def test_a_loop_over_a_watch_ends_if_its_body_closes_the_client(cluster: FakeCluster, own) -> None:

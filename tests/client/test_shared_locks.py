@@ -86,20 +86,55 @@ def test_a_block_takes_over_a_lock_that_was_acquired_for_it(own, pool) -> None:
     lock.acquire()
     first = lock.token
     assert token_in_block(lock) == first
+    elected = pool.submit(own.election("controller", 30).stand, "pi1").result()
+    second = elected.token
+    assert token_in_block(elected) == second
+    assert own.locks() == []
+
+
+def test_a_block_waits_for_a_lock_whose_thread_has_handed_it_on_and_ended(own) -> None:
+    lock = own.lock("heater", 30, wait_s=0.05)
     ended = threading.Thread(target=lock.acquire)
     ended.start()
     ended.join()
-    second = lock.token
-    assert token_in_block(lock) == second > first
-    elected = pool.submit(own.election("controller", 30).stand, "pi1").result()
-    third = elected.token
-    assert token_in_block(elected) == third
+    with pytest.raises(LockTaken):
+        token_in_block(lock)
+    lock.release()
     assert own.locks() == []
+
+
+def test_a_thread_may_end_the_block_of_another_one(own, pool) -> None:
+    lock = own.lock("heater", 30)
+    token_in_block(lock)
+    pool.submit(lock.__enter__).result()
+    lock.release()
+    assert own.locks() == []
+
+
+@pytest.mark.parametrize("when", ["before", "after"])
+@pytest.mark.parametrize("call", ["acquire", "release"])
+def test_an_interrupted_block_leaves_nothing_behind(own, monkeypatch, call, when) -> None:
+    lock, run = own.lock("heater", 30), own._run
+
+    def interrupted(steps, *args, **options) -> None:
+        if steps.__name__ != call or when == "after":
+            run(steps, *args, **options)
+        if steps.__name__ == call:
+            raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(own, "_run", interrupted)
+        token_in_block(lock)
+    wait_until(lambda: own.locks() == [])
+    assert token_in_block(lock)
 
 
 def test_any_thread_may_release_and_twice(own, pool) -> None:
     lock = own.lock("heater", 30)
-    token_in_block(lock)
+    with lock:
+        second = pool.submit(token_in_block, lock)
+        wait_until(lambda: waiting_count(lock) == 1)
+    second.result()
     pool.submit(lock.acquire).result()
     for _ in range(2):
         lock.release()
@@ -176,6 +211,17 @@ def test_a_lost_lock_is_acquired_again(cluster, client) -> None:
     assert tokens == sorted(set(tokens))
 
 
+def test_another_thread_acquires_a_lost_lock_that_was_not_released(cluster, own, pool) -> None:
+    lock = own.lock("heater", SHORT_S)
+    lock.acquire()
+    lose(cluster, lock)
+    with pytest.raises(LockLost):
+        lock.check()
+    assert pool.submit(lock.acquire).result()
+    lock.release()  # as in a `finally`
+    lock.check()
+
+
 def test_a_loss_between_acquire_and_the_block_is_raised_once(cluster, own) -> None:
     lock = own.lock("heater", SHORT_S)
     lock.acquire()
@@ -240,6 +286,28 @@ def test_a_cancelled_task_leaves_the_object_to_the_next_one(cluster) -> None:
     asyncio.run(scenario())
 
 
+def test_a_second_release_in_a_task_of_its_own_leaves_the_lock_to_the_next_one(cluster) -> None:
+    async def scenario() -> None:
+        async with AsyncClient(cluster.endpoints) as client:
+            lock, is_inside = client.lock("heater", 30), asyncio.Event()
+
+            async def second() -> None:
+                async with lock:
+                    is_inside.set()
+                    await asyncio.Future()
+
+            await lock.acquire()
+            task = asyncio.create_task(second())
+            await until(lambda: waiting_count(lock) == 1)
+            await asyncio.shield(lock.release())
+            await is_inside.wait()
+            await asyncio.shield(lock.release())
+            lock.check()
+            task.cancel()
+
+    asyncio.run(scenario())
+
+
 # --- elections -------------------------------------------------------------------------------
 
 
@@ -257,6 +325,18 @@ def test_resign_withdraws_a_candidate(client, own, pool) -> None:
         assert election.leader().value == b"again"
 
 
+def test_resign_withdraws_a_lock_of_the_election_that_is_acquired_again(own, pool) -> None:
+    election = own.election("controller", 30)
+    lock = election.stand("candidate")
+    lock.release()
+    with own.election("controller", 30).stand("leader"):
+        again = pool.submit(lock.acquire)
+        wait_until(lambda: own.locks()[0].waiting_count == 1)
+        election.resign()
+        with pytest.raises(LockTaken, match="resign"):
+            again.result()
+
+
 def test_resign_withdraws_a_candidate_that_waits_for_a_leader(cluster, client, pool) -> None:
     election = client.election("controller", 30)
     cluster.leader = 0
@@ -271,7 +351,7 @@ def test_resign_withdraws_a_task_that_has_not_begun(cluster) -> None:
     async def scenario() -> None:
         async with AsyncClient(cluster.endpoints) as client:
             election = client.election("controller", 30)
-            standing = asyncio.create_task(election.stand("candidate"))
+            standing = asyncio.create_task(asyncio.wait_for(election.stand("candidate"), 10))
             await election.resign()
             with pytest.raises(LockTaken, match="resign"):
                 await standing
@@ -297,6 +377,15 @@ def test_nobody_is_told_that_a_candidate_leads_who_has_given_up(client, own) -> 
             client.election("controller", 30).stand("candidate", wait_s=0)
     values = [state.value for _ in range(40) for state in next(watch).locks]
     assert values == [b"leader", b""] * 20
+
+
+def test_an_observer_notices_a_node_that_hangs_within_the_time_to_live(cluster, client) -> None:
+    told = iter(client.election("controller", 2).observe())
+    assert next(told) is None
+    threading.Timer(0.1, lambda: client.election("controller", 30).stand("first")).start()
+    assert next(told).value == b"first"
+    asked = [one for node in cluster.nodes.values() for one in node.requests]
+    assert max(getattr(request, "wait_ms", 0) for request in asked) == 500
 
 
 def test_an_observer_can_be_told_that_the_leader_is_unknown(cluster, client, own) -> None:
