@@ -269,7 +269,7 @@ class Watched:
 
     They are complete up to `revision`, where the next request goes on. `is_reset`: this node does
     not know all changes since the requested revision, so the state must be read anew. `is_stale`:
-    the node has no contact to a leader, so there may be newer changes.
+    the node has no contact to a leader or is far behind it, so there may be newer changes.
     """
 
     revision: int

@@ -208,6 +208,7 @@ class Node:
             if isinstance(message, Heartbeat):
                 last_index = self.raft.state.log.last_index
                 self.lag.commit_index_received(message.leader_commit_index, last_index, now_us)
+                self.watches.set_behind(self._is_behind(last_index, now_us), now_us)
 
     def refuse_replaced(self, cluster_id: int, node_id: int, now_us: int) -> bool:
         """Tell a node that this cluster has replaced its own, from which a frame has arrived.
@@ -494,6 +495,12 @@ class Node:
         member = configuration.member_by_node_id(node_id) if configuration is not None else None
         return member.replica_id if member is not None else 0
 
+    def _is_behind(self, last_index: int, now_us: int) -> bool:
+        """Return whether committed entries are missing here, and will not arrive soon."""
+        if self.space.shortage is not None:
+            return self.lag.count(last_index) > 0
+        return self.lag.behind_us(last_index, now_us) > self.raft.state.timing.election_max_us
+
     def _count_refused(self, reason: str) -> None:
         self.refused_counts[reason] = self.refused_counts.get(reason, 0) + 1
 
@@ -557,6 +564,7 @@ class Node:
         self._events.append(events.role_changed(change, self.configuration))
         self.silence.due_us = now_us
         if change.role is Role.LEADER:
+            self.watches.set_behind(False, now_us)
             self._leases.leadership_gained(change.term, self.machine, now_us)
             self.levels.leadership_gained()
         else:

@@ -99,6 +99,7 @@ class Watches:
         self._round_began_us = -1
         self._next_round_us = 0
         self._is_stale = False
+        self._is_behind = False
         self._contact_due_us = 0
         self._is_asking = False
         self._next_question_us = 0
@@ -195,6 +196,15 @@ class Watches:
         """Check all watches again, because a snapshot of the leader has replaced the state."""
         self._wake_all()
         self._set_due(now_us)
+
+    def set_behind(self, is_behind: bool, now_us: int) -> None:
+        """Note whether this node hears its leader, but does not get what is committed.
+
+        Then its answers are stale, so that the clients ask another node.
+        """
+        if is_behind != self._is_behind:
+            self._is_behind, self._contact_due_us = is_behind, now_us
+            self._set_due(now_us)
 
     def leadership_lost(self) -> None:
         """Forget which revisions may be from another cluster. Another leader decides that."""
@@ -329,7 +339,10 @@ class Watches:
         """
         timing = self._raft.state.timing
         silence_us = self._raft.quorum_silence_us(now_us)
-        was_stale, self._is_stale = self._is_stale, silence_us > timing.election_max_us
+        was_stale, self._is_stale = (
+            self._is_stale,
+            self._is_behind or silence_us > timing.election_max_us,
+        )
         if self._is_stale:
             self._contact_due_us = now_us + timing.heartbeat_us
         else:

@@ -16,9 +16,11 @@ from raftpi.coordination import (
 )
 from raftpi.node import NotLeader, QueryAnswered
 from raftpi.node.watches import ROUND_COUNT, WAITING_LIMIT_COUNT
+from raftpi.raft.messages import AppendEntries
 from raftpi.raft.state import Limits
 from raftpi.sim.cluster import VirtualCluster
 from tests.node.coordination import Session, call, keys, new_cluster, read_keys
+from tests.node.test_disk_full import empty, fill, write_until
 from tests.node.test_node import followers
 
 WAIT_US = 5_000_000
@@ -240,6 +242,38 @@ def test_without_contact_to_a_leader_watches_are_answered_as_stale_once():
     cluster.heal()
     assert cluster.run_until(lambda: bool(cluster.boards[lonely].outcomes), 500_000)
     assert not unpack_watched(cluster.boards[lonely].outcomes[0].body).is_stale
+
+
+def test_a_follower_with_a_full_disk_answers_as_stale_until_it_has_caught_up():
+    cluster = new_cluster(9)
+    full = followers(cluster, cluster.leader())[0]
+    fill(cluster, full)
+    write_until(cluster, full)
+    for session_id in range(100, 200):  # the first ones still reach its memory
+        put(cluster, b"missed", session_id=session_id)
+    cluster.run_for_us(200_000)
+    after = cluster.node(full).applied_index
+    assert after < cluster.node(cluster.leader()).applied_index
+    assert watch(cluster, full, keys(b"none", after), 0)[0].is_stale
+    empty(cluster, full)
+    watched, took_us = watch(cluster, full, keys(b"none", after))
+    assert (watched.is_stale, took_us < WAIT_US) == (False, True)
+
+
+def test_a_follower_that_gets_heartbeats_but_no_entries_answers_as_stale(monkeypatch):
+    cluster = new_cluster(9)
+    behind = followers(cluster, cluster.leader())[0]
+    node = cluster.node(behind)
+    receive = node.receive
+    monkeypatch.setattr(
+        node,
+        "receive",
+        lambda *args: None if isinstance(args[1], AppendEntries) else receive(*args),
+    )
+    put(cluster, b"missed")
+    watched, took_us = watch(cluster, behind, keys(b"", node.applied_index))
+    assert (watched.is_stale, watched.keys) == (True, ())
+    assert 300_000 <= took_us <= 450_000
 
 
 def test_after_a_snapshot_of_the_leader_watches_are_reset():
