@@ -51,6 +51,11 @@ class Descendants:
                 os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
             self._others = {child[:2] for child in self._children()}
 
+    @property
+    def has_others(self) -> bool:
+        """Whether this process had children already."""
+        return bool(self._others)
+
     def close(self) -> None:
         """Adopt no more processes."""
         prctl(PR_SET_CHILD_SUBREAPER, 0)

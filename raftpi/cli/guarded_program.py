@@ -9,12 +9,13 @@ import json
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from types import FrameType
 
 from raftpi import clock
-from raftpi.cli.descendants import Descendants
+from raftpi.cli.descendants import POLL_S, Descendants
 from raftpi.cli.guard_processes import (
     DEADLINE,
     FOREVER_US,
@@ -63,7 +64,8 @@ class Guard:
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
         try:
             own = (self._deadlines, self._orders, self._reports)
-            fork(lambda: guard(deadlines, orders, reports, mask), closed=own)
+            pid = os.getpid()
+            self._guard = fork(lambda: guard(pid, deadlines, orders, reports, mask), closed=own)
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         for descriptor in (deadlines, orders, reports):
@@ -88,11 +90,12 @@ class Guard:
 
         A negative one is the signal that ended it. What it leaves behind runs on until `end`, and
         then has `stop_us` between SIGTERM and SIGKILL. Raises OSError if it cannot be started, and
-        GuardKilled.
+        GuardKilled. A signal to the program's parent is forwarded to us, also if we have received
+        it too: see `ended_by_first_signal`.
         """
         self._set_deadline(FOREVER_US + stop_us, stop_us)
         self._order((list(command), dict(environment), text))
-        code = self._exit_code()
+        code = self._exit_code(*self._next_report())
         assert code is not None, "it has no deadline"
         return code
 
@@ -131,7 +134,19 @@ class Guard:
         stop_us = self._kill_us - self._term_us
         kill_us = min(self._kill_us, clock.now_us() + stop_us)
         until_us = max(kill_us, clock.now_us()) + KILLED_WITHIN_US
-        return self._descendants.kill(kill_us, lambda: clock.now_us() < until_us or may_wait())
+
+        def goes_on() -> bool:
+            return clock.now_us() < until_us or may_wait()
+
+        # We also adopt the orphans of earlier children, and cannot tell them from the program's.
+        while self._descendants.has_others:
+            pid, status = os.waitpid(self._guard, os.WNOHANG | os.WUNTRACED)
+            if pid and status:
+                break
+            if pid or not goes_on():
+                return bool(pid)
+            time.sleep(5 * POLL_S)
+        return self._descendants.kill(kill_us, goes_on)
 
     def _follow(
         self,
@@ -147,7 +162,10 @@ class Guard:
             # The time is read first: a pause between the two must not make the deadline later.
             now_us, rest_us = clock.now_us(), left_us()
             if rest_us < stop_us:
-                return self._exit_code() if readable([self._reports], 0) else None
+                while readable([self._reports], 0):
+                    if (report := self._next_report())[0] != Report.SIGNAL:
+                        return self._exit_code(*report)
+                return None
             self._set_deadline(now_us + rest_us, stop_us)
             if not is_started:
                 is_started = True
@@ -161,7 +179,11 @@ class Guard:
                 if number in PASSED_ON:
                     self._order(number)
             if self._reports in ready:
-                code = self._exit_code()
+                kind, number, at_us = self._next_report()
+                if kind == Report.SIGNAL:
+                    self._order(-number)
+                    continue
+                code = self._exit_code(kind, number, at_us)
                 # A shell shows both as 130, but only the signal ends its loop.
                 is_like_signal = is_interrupted and code == SIGNAL_BASE + signal.SIGINT
                 return -signal.SIGINT if is_like_signal else code
@@ -178,17 +200,20 @@ class Guard:
             while data:
                 data = data[os.write(self._orders, data) :]
 
-    def _exit_code(self) -> int | None:
-        """Wait for the end of the program. Return None if its time was over before."""
+    def _next_report(self) -> tuple[int, int, int]:
+        """Wait for a report, and return its kind, its number and its time."""
         report = os.read(self._reports, REPORT.size)
         if not report:
             raise GuardKilled
-        kind, number, at_us = REPORT.unpack(report)
+        return REPORT.unpack(report)
+
+    def _exit_code(self, kind: int, number: int, at_us: int) -> int | None:
+        """Return the exit code in a report, or None if the program's time was over before."""
         if kind == Report.NOT_STARTED:
             os.read(self._reports, REPORT.size)  # the end of the process that has tried it
             raise OSError(number, os.strerror(number))
         # After a suspension of the machine, the program may end before the guard has woken up.
-        return None if kind == Report.TIME_IS_OVER or at_us >= self._term_us else int(number)
+        return None if kind == Report.TIME_IS_OVER or at_us >= self._term_us else number
 
 
 # --- signals --------------------------------------------------------------------------------
@@ -210,6 +235,21 @@ def ended_by_signals() -> Iterator[None]:
         raise Ended(number)
 
     with _handled((signal.SIGTERM, signal.SIGHUP, *[signal.SIGINT] * has_terminal()), end):
+        yield
+
+
+@contextmanager
+def ended_by_first_signal() -> Iterator[None]:
+    """Raise Ended on the first SIGTERM, SIGHUP or SIGINT, and ignore later ones."""
+    is_ending = False
+
+    def end(number: int, frame: FrameType | None) -> None:
+        nonlocal is_ending
+        if not is_ending:
+            is_ending = True
+            raise Ended(number)
+
+    with _handled((signal.SIGTERM, signal.SIGHUP, signal.SIGINT), end):
         yield
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import connect
+from raftpi.cli.guard_processes import CANNOT_RUN
 from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import columns, print_json, print_line, print_note, shown
 from raftpi.errors import LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 # enough to find a new leader, also with the shortest time to live.
 RESERVE_PERCENT, STOP_PERCENT = 5, 20
 # As `env` and shells do.
-CANNOT_RUN, NOT_FOUND = 126, 127
+NOT_FOUND = 127
 
 HEAD = ("NAME", "HELD BY", "TOKEN", "WAITING")
 

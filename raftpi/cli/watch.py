@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import connect
-from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
+from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_first_signal
 from raftpi.cli.output import json_line, print_json, print_line, print_note, shown
 from raftpi.errors import UsageError
 from raftpi.json_documents import Document, change_document
@@ -36,7 +36,7 @@ def watch(arguments: "Namespace") -> int:
     if arguments.program is None:
         return _watch(arguments, None)
     try:
-        with Guard() as guard, ended_by_signals():
+        with ended_by_first_signal(), Guard() as guard:
             return _watch(arguments, guard)
     except Ended as ended:
         if ended.number == signal.SIGINT:

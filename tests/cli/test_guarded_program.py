@@ -17,7 +17,7 @@ from raftpi import clock
 from raftpi.cli import descendants
 from raftpi.cli.descendants import Descendants
 from raftpi.cli.guard_processes import _Starter
-from raftpi.cli.guarded_program import Guard
+from raftpi.cli.guarded_program import Guard, GuardKilled
 from tests import ROOT
 from tests.cluster.waiting import wait_until
 
@@ -85,6 +85,44 @@ def test_all_that_the_program_leaves_behind_is_ended_but_no_other_child(tmp_path
     assert [is_running(pid) for pid in pids.read_text().split()] == [False] * 3
 
 
+def test_an_orphan_of_an_earlier_child_is_not_ended(tmp_path):
+    began, pid = tmp_path / "began", tmp_path / "pid"
+    earlier = f"until [ -e {began} ]; do sleep 0.01; done; echo $(sleep 60 >&- & echo $!) > {pid}"
+    with subprocess.Popen(["sh", "-c", earlier]):
+        assert sh(f"touch {began}; until [ -s {pid} ]; do sleep 0.01; done") == (0, True)
+    orphan = int(pid.read_text())
+    assert is_running(orphan)
+    os.kill(orphan, signal.SIGKILL)
+    os.waitpid(orphan, 0)
+
+
+@pytest.mark.parametrize("name", ["KILL", "STOP"])
+def test_with_an_earlier_child_all_is_ended_if_the_guard_fails(name, tmp_path):
+    pid = tmp_path / "pid"
+    guard = "$(awk '/^PPid/ {print $2}' /proc/$PPID/status)"
+    with subprocess.Popen(["sleep", "60"]) as other:
+        with suppress(GuardKilled):
+            sh(f"sleep 60 & echo $! > {pid}; kill -{name} {guard}")
+        assert other.poll() is None
+        other.kill()
+    assert not is_running(int(pid.read_text()))
+
+
+def test_a_variable_without_a_name_does_not_keep_the_program_from_running():
+    with Guard() as guard:
+        assert guard.run(["/bin/sh", "-c", "exit 3"], {"": "x"}, "", STOP_US) == 3
+
+
+def test_a_program_that_python_refuses_to_start_is_an_error():
+    with pytest.raises(OSError, match="Invalid argument"):
+        sh("exit 0\0")
+
+
+def test_a_failure_before_the_start_of_the_program_is_no_success(monkeypatch):
+    monkeypatch.setattr(_Starter, "_execute", lambda *_: 1 / 0)
+    assert sh("exit 0") == (126, True)
+
+
 def test_processes_that_fork_while_they_are_ended_do_not_escape(tmp_path):
     """Each lives only until it has started the next one, in a new session. All hold a file lock."""
     held, hop = tmp_path / "held", tmp_path / "hop"
@@ -129,6 +167,26 @@ def test_an_end_after_the_deadline_does_not_count_if_the_guard_was_late_too(monk
 
     monkeypatch.setattr(_Starter, "_start", start_and_suspend)
     assert sh("exit 0") == (None, True)
+
+
+def test_the_sigterm_of_the_guard_is_not_forwarded_to_the_command(monkeypatch):
+    next_order, received = _Starter._next_order, []
+
+    def late_order(starter):
+        if (order := next_order(starter)) is None:
+            wait_until(lambda: forwarded, "the starter has SIGTERM")
+        return order
+
+    forward, forwarded = _Starter._forward, []
+    monkeypatch.setattr(_Starter, "_forward", lambda *given: forwarded.append(forward(*given)))
+    monkeypatch.setattr(_Starter, "_next_order", late_order)
+    earlier = signal.signal(signal.SIGTERM, lambda number, frame: received.append(number))
+    try:
+        with Guard() as guard:
+            assert guard.run(["true"], os.environ, "", FOREVER_US) == 0
+    finally:
+        signal.signal(signal.SIGTERM, earlier)
+    assert received == []
 
 
 # --- the commands, in processes of their own ---
@@ -257,6 +315,26 @@ def test_without_a_terminal_signals_are_passed_on_and_kill_0_stays_in_the_progra
     assert process.wait() == 9
 
 
+@pytest.mark.parametrize(
+    ("command", "script", "code"),
+    [
+        ("watch", "kill $PPID", -signal.SIGTERM),
+        ("watch", "(while kill -0 $$; do sleep 0.01; done; kill $PPID) &", -signal.SIGTERM),
+        ("lock", "trap 'exit 9' USR1; sh -c \"kill -USR1 $PPID\"; sleep 60 & wait", 9),
+    ],
+)
+def test_a_signal_to_the_parent_of_the_program_reaches_the_command(command, script, code, start):
+    assert start(command, script, ttl_s=60).wait(PATIENCE_S) == code
+
+
+def test_a_watch_waits_for_its_descendants_after_a_signal_to_its_group(start):
+    process = start("watch", "trap '' TERM; echo $$; exec sleep 60")
+    program = chain(process)["program"]
+    os.killpg(process.pid, signal.SIGTERM)
+    assert process.wait() == -signal.SIGTERM
+    assert not is_running(program)
+
+
 # --- in a terminal, where `flock` is the model ---
 
 
@@ -366,6 +444,16 @@ def test_in_a_terminal_each_signal_arrives_once(shell, tmp_path):
     shown = shell.type("", f"<10 {os.getpid()}>")
     os.kill(command, signal.SIGUSR2)
     shown += shell.type("", f"<12 {starter}>")
-    for pid in (starter, guard, command):  # as `killall raftpi` does
+    os.kill(starter, signal.SIGUSR2)  # as `kill $PPID` does
+    shown += shell.type("", f"<12 {starter}>")
+    for pid in (guard, starter, command):  # as `killall raftpi` does
         os.kill(pid, signal.SIGTERM)
+    assert (shown + shell.type("", "code 0")).split() == []
+
+
+def test_in_a_terminal_kill_0_arrives_once(shell, tmp_path):
+    (tmp_path / "signals.py").write_text(SIGNALS.replace("while", "os.kill(0, 10)\nwhile"))
+    program = int(shell.type(f"$LOCK a {sys.executable} signals.py; echo code $?\n", " began"))
+    shown = shell.type("", f"<10 {program}>")
+    os.kill(stat(program)[1], signal.SIGTERM)
     assert (shown + shell.type("", "code 0")).split() == []
