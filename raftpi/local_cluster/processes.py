@@ -5,6 +5,7 @@ process ids are reused. Node N uses the ports base + N, base + 100 + N and base 
 gateway 8000 + N if that is free.
 """
 
+import errno
 import os
 import random
 import select
@@ -35,6 +36,8 @@ LOWEST_BASE = 10_000
 # The usual start of the range from which Linux assigns ports to outgoing connections.
 USUAL_EPHEMERAL_START = 32_768
 ATTEMPT_COUNT = 200
+RESERVATION_COUNT = 12
+_reservations: list[int] = []
 
 
 class ClusterMismatch(UsageError):
@@ -374,12 +377,30 @@ def find_base_port(node_count: int, choose: random.Random | None = None) -> int:
     for _ in range(ATTEMPT_COUNT):
         base_port = chooser.randint(LOWEST_BASE // 100, highest // 100) * 100
         ports = [p for i in range(1, node_count + 1) for p in node_ports(base_port, i)]
-        if all(is_free(port) for port in ports):
+        if all(is_free(port) for port in ports) and all(map(_reserve, node_ports(base_port, 0))):
             return base_port
     raise PortInUse(
         f"no {3 * node_count} free ports found on {HOST} between {LOWEST_BASE} and {highest}; "
         "choose a free range with --base-port"
     )
+
+
+def _reserve(port: int) -> bool:
+    """Keep other processes from choosing the ports from this one on, before our nodes use them.
+
+    Return False if they are reserved. The reservation is an abstract socket, see unix(7). It ends
+    with this process, or after some later ones.
+    """
+    if sys.platform == "linux":
+        with socket.socket(socket.AF_UNIX) as reservation:
+            try:
+                reservation.bind(f"\0raftpi ports {port}")
+            except OSError as error:
+                return error.errno != errno.EADDRINUSE
+            _reservations.append(reservation.detach())
+        if len(_reservations) > RESERVATION_COUNT:
+            os.close(_reservations.pop(0))
+    return True
 
 
 def find_http_base(base_port: int, node_count: int) -> int:

@@ -57,7 +57,13 @@ def test_a_base_port_in_use_is_refused_with_the_port_and_the_node() -> None:
         processes.check_base_port(base_port, 3)
 
 
-def test_find_base_port_skips_a_port_in_use() -> None:
+def test_ports_that_were_chosen_are_not_chosen_again_before_they_are_used() -> None:
+    bases = [processes.find_base_port(3, random.Random(6)) for _ in range(2)]
+    assert abs(bases[0] - bases[1]) > processes.STATUS_OFFSET
+
+
+def test_find_base_port_skips_a_port_in_use(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(processes, "_reserve", lambda port: True)
     first = processes.find_base_port(1, random.Random(5))
     with socket.create_server(("127.0.0.1", first + 1)):
         assert processes.find_base_port(1, random.Random(5)) != first
