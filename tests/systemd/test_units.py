@@ -64,8 +64,9 @@ def codes(kinds: set[type[RaftpiError]]) -> set[str]:
 
 
 def kinds_of(root: type[RaftpiError]) -> set[type[RaftpiError]]:
-    """Return a class of errors and all its subclasses."""
-    return {root}.union(*(kinds_of(kind) for kind in root.__subclasses__()))
+    """Return a class of errors and its subclasses, without those of other commands."""
+    kinds = [kind for kind in root.__subclasses__() if not kind.__module__.startswith("raftpi.cli")]
+    return {root}.union(*map(kinds_of, kinds))
 
 
 def default_of(section: str, name: str) -> object:
