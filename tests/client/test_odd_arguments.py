@@ -98,7 +98,8 @@ def call_with_odd_values(cluster, kind: type, target, method: str, argument: str
         before = cluster.index
         with suppress(UsageError, Refused, LeaseLost):
             use(getattr(target, method)(**required | {argument: value}))
-        assert cluster.index - before <= 4, repr(value)[:20]
+        # The leases of earlier calls may end meanwhile.
+        assert cluster.index - before <= 10, repr(value)[:20]
 
 
 @pytest.fixture(autouse=True)
