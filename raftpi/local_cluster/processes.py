@@ -410,7 +410,8 @@ def find_http_base(base_port: int, node_count: int) -> int:
     """
     bases: list[int] = [HTTP_BASE, *range(base_port + 300, min(base_port + 2000, 65_500), 100)]
     for http_base in bases:
-        if all(is_free(http_base + node_id) for node_id in range(1, node_count + 1)):
+        ports = range(http_base + 1, http_base + node_count + 1)
+        if all(map(is_free, ports)) and _reserve(http_base):
             return http_base
     raise PortInUse(
         f"no {node_count} free ports found on {HOST} for the nodes' HTTP gateways, neither from "

@@ -60,6 +60,7 @@ def test_a_base_port_in_use_is_refused_with_the_port_and_the_node() -> None:
 def test_ports_that_were_chosen_are_not_chosen_again_before_they_are_used() -> None:
     bases = [processes.find_base_port(3, random.Random(6)) for _ in range(2)]
     assert abs(bases[0] - bases[1]) > processes.STATUS_OFFSET
+    assert processes.find_http_base(bases[0], 3) != processes.find_http_base(bases[1], 3)
 
 
 def test_find_base_port_skips_a_port_in_use(monkeypatch: pytest.MonkeyPatch) -> None:
