@@ -15,6 +15,7 @@ from raftpi.client.caller import Caller, Steps
 from raftpi.client.retries import ReadCall, checked
 from raftpi.command import Get
 from raftpi.coordination import (
+    COORDINATION_LEVEL,
     KeyChange,
     LockState,
     StatePage,
@@ -23,6 +24,7 @@ from raftpi.coordination import (
     unpack_watched,
 )
 from raftpi.errors import Refused, Timeout
+from raftpi.status import NodeStatus, unpack_status
 from raftpi.transport.client_protocol import (
     WATCH_KEYS,
     WATCH_LOCKS,
@@ -31,6 +33,7 @@ from raftpi.transport.client_protocol import (
     RejectedReply,
     Reply,
     StateRequest,
+    StatusRequest,
     SuccessReply,
     WatchRequest,
 )
@@ -454,7 +457,7 @@ def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) ->
                 return
         if not state.is_stale and caller.now_us() >= state.failing_since_us + STALE_AFTER_US:
             if not state.has_begun:
-                search.refuse_older_releases()
+                yield from search.refuse_older_releases(min(until_us, caller.now_us() + SEARCH_US))
             state.is_stale = True
             state.events.append(WatchEvent(revision=state.position(), is_stale=True))
             return
@@ -513,13 +516,25 @@ class _Search:
                 self._receive(endpoint, reply)
         self.found = self.found or self._knows_state
 
-    def refuse_older_releases(self) -> None:
-        """Raise Refused if nodes answered only the question that the first release knows."""
-        older = set(self._waiting.values()) & self._discovered
-        if older and not self._has_answer:
-            members = self._caller.nodes.members.values()
-            names = {member.endpoint: member.name for member in members}
-            listed = ", ".join(sorted(names.get(endpoint, endpoint) for endpoint in older))
+    def refuse_older_releases(self, until_us: int) -> Steps[None]:
+        """Raise Refused if the nodes that answer run the first release, which knows no watches.
+
+        A later one may also leave the probe waiting, for example as a leader without a quorum.
+        """
+        caller = self._caller
+        suspects = [] if self._has_answer else sorted(self._discovered & {*self._waiting.values()})
+        asked: set[int] = set()
+        for endpoint in suspects:
+            request = StatusRequest(request_id=caller.next_id())
+            asked.add(request.request_id)
+            caller.send(endpoint, request, caller.now_us())
+        statuses: list[NodeStatus] = []
+        while len(statuses) < len(asked) and (replies := (yield from caller.replies(until_us))):
+            for _, reply in replies:
+                if isinstance(reply, SuccessReply) and reply.request_id in asked:
+                    statuses.append(unpack_status(reply.body))
+        if statuses and all(status.known_level < COORDINATION_LEVEL for status in statuses):
+            listed = ", ".join(sorted(status.name for status in statuses))
             raise Refused(f"watches need a newer release of raftpi than that on {listed}")
 
     def _ask(self, endpoints: Iterable[str]) -> None:

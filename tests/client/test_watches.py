@@ -263,6 +263,8 @@ def test_without_any_node_the_watch_is_stale(make_client: MakeClient) -> None:
 def test_nodes_of_an_older_release_are_named(cluster: FakeCluster, client: Client) -> None:
     for node in cluster.nodes.values():
         node.script = lambda node, request: SILENCE if isinstance(request, WatchRequest) else None
+    assert next(iter(client.watch("k"))).is_stale, "they are only slow"
+    cluster.known_level = 1
     with pytest.raises(Refused, match="newer release of raftpi than that on pi1, pi2, pi3"):
         next(iter(client.watch("k")))
 
