@@ -5,12 +5,13 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
-from raftpi.client import Client
-from raftpi.errors import Unavailable
+from raftpi.client import Client, Put
+from raftpi.errors import Timeout, Unavailable
 from raftpi.linearizability import SearchResult, check
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import NodeStatus
@@ -152,12 +153,20 @@ def test_if_all_disks_are_full_commands_are_rejected_and_reads_answered(
 ) -> None:
     with Client(cluster.endpoints(), timeout_s=2) as client:
         client.put("before", "full")
-        for disk in disks.values():
+        lead(cluster, 3)
+        # The leader's disk comes last. Otherwise it may transfer its leadership to a node that does
+        # not know yet that its own disk is full, and then nobody leads.
+        for node_id, disk in disks.items():
             disk.fill()
+
+            def is_full_after_write(node_id: int = node_id) -> bool:
+                with suppress(Timeout, Unavailable):
+                    client.submit(Put(key=b"key", value=bytes(300_000)), timeout_s=0.3)
+                return is_full(cluster, node_id)
+
+            wait_until(is_full_after_write, f"the disk of pi{node_id} is full")
         with pytest.raises(Unavailable, match="disk full on pi"):
-            for number in range(5000):
-                client.put(f"key{number}", "x" * 900)
-        wait_until(lambda: all(is_full(cluster, n) for n in disks), "all are full")
+            client.put("key", "x")
         entry = client.get("before")
         assert entry is not None
         assert entry.value == b"full"
