@@ -68,7 +68,7 @@ def test_the_old_shortcut_is_found_from_further_away(
 # Two of three seeds take longer. A change of the algorithm changes the walks, so it may need other
 # seeds.
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, 9, 14, 15])
+@pytest.mark.parametrize("seed", [2, 11, 14, 15, 23])
 def test_random_walks_find_the_old_shortcut(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     bugs.old_shortcut(monkeypatch)
     scenario = SCENARIOS["anything"]
