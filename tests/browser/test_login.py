@@ -25,7 +25,9 @@ class ProtectedPage:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Record the request and send the page."""
-        self.requests.append(f"{scope['method']} {scope['path']}")
+        # The browser asks for the icon by itself, at any time after a page of this site.
+        if scope["path"] != "/favicon.ico":
+            self.requests.append(f"{scope['method']} {scope['path']}")
         headers = [(b"content-type", b"text/html")]
         await send({"type": "http.response.start", "status": 200, "headers": headers})
         await send({"type": "http.response.body", "body": b"<!doctype html><h1>Inside</h1>"})
@@ -103,4 +105,4 @@ def test_a_link_from_another_site_works_but_its_requests_are_rejected(
     visit.page.goto(f"{other_site}evil")
     visit.page.get_by_role("link").click()
     expect(visit.page.get_by_role("heading")).to_have_text("Inside")
-    assert set(site.page.requests) <= {"GET /", "GET /favicon.ico"}
+    assert set(site.page.requests) <= {"GET /"}
