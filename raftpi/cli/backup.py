@@ -8,7 +8,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
-from raftpi.backup import BackupHeader, KeyFile, compressed, entry_line, write_backup
 from raftpi.cli.connection import connect, find
 from raftpi.cli.key_spool import KeySpool, spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown_bytes
@@ -19,6 +18,7 @@ from raftpi.daemon.backups import NAME_FORMAT, copies_in
 from raftpi.durable_file import new_file
 from raftpi.errors import Refused, Timeout, Unavailable, UsageError
 from raftpi.find_cluster import BOARD_CONFIG
+from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
 from raftpi.status import NodeStatus
 
 if TYPE_CHECKING:

@@ -40,10 +40,10 @@ if TYPE_CHECKING:
     from argparse import Namespace
 
     from raftpi.fsck.held_state import HeldState
-    from raftpi.fsck.new_cluster import NewCluster
     from raftpi.kv.first_state import LastingState
     from raftpi.kv.state_machine import KeyValueMachine
     from raftpi.raft.configuration import Configuration
+    from raftpi.recovery.new_cluster import NewCluster
     from raftpi.status import NodeStatus
 
 # A daemon changes its directory while it is read. So damage is only reported if it stays.
@@ -366,7 +366,7 @@ def _listed(names: Sequence[str]) -> str:
 
 def _finish(target: RejoinTarget) -> "NewCluster | None":
     """Finish a new cluster whose making was interrupted. Return None if there is none."""
-    from raftpi.fsck.new_cluster import finish_cluster
+    from raftpi.recovery.new_cluster import finish_cluster
     from raftpi.storage.real_disk import RealDisk
 
     with as_owner(target.data):
@@ -380,8 +380,8 @@ def _make(
     statuses: "Sequence[NodeStatus]",
 ) -> int:
     """Make a new cluster from the best state. Raises Refused if that may lose or split data."""
-    from raftpi.fsck.new_cluster import NewCluster
     from raftpi.kv.first_state import LastingState
+    from raftpi.recovery.new_cluster import NewCluster
 
     best, machine = survey.best, survey.machine
     assert best is not None
@@ -436,8 +436,8 @@ def make_new_cluster(
     `before` and `term`: see `found_cluster`. `note` says where the keys come from. With `starts`,
     also start the daemon. Raises DirectoryRefused if it runs.
     """
-    from raftpi.fsck.new_cluster import found_cluster
     from raftpi.kv.first_state import locks_held_ms
+    from raftpi.recovery.new_cluster import found_cluster
     from raftpi.storage.real_disk import RealDisk
 
     random = SystemRandom()

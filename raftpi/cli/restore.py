@@ -10,7 +10,6 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, TYPE_CHECKING
 
-from raftpi.backup import BackupHeader, KeyFile
 from raftpi.cli.backup import STANDARD, read_lasting, statuses_with_data
 from raftpi.cli.connection import connect, open_client
 from raftpi.cli.key_spool import spool_directory
@@ -19,6 +18,7 @@ from raftpi.command import Delete, Put
 from raftpi.coordination import FEATURE_LEVEL, TRANSACTION_COUNT, KeyChange, Transaction
 from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
 from raftpi.find_cluster import BOARD_CONFIG
+from raftpi.recovery.backup_file import BackupHeader, KeyFile
 
 if TYPE_CHECKING:
     from argparse import Namespace

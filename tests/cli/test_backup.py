@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.backup import KeyFile
 from raftpi.cli import restore
 from raftpi.cli.main import main
 from raftpi.client import Entry
 from raftpi.command import Delete, Operation, Put
 from raftpi.coordination import Changed, ExtendedResult, Transaction
 from raftpi.errors import Refused, Unavailable
+from raftpi.recovery.backup_file import KeyFile
 from tests.cli.conftest import Run
 from tests.cli.fake_client import FakeClient
 from tests.local_cluster.stand_in import status_of

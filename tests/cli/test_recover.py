@@ -210,7 +210,7 @@ def test_an_interrupted_run_is_finished(
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr("raftpi.fsck.new_cluster.set_aside", interrupt)
+        patch.setattr("raftpi.recovery.new_cluster.set_aside", interrupt)
         code, _, err = run(*words, *MAKE)
     assert (code, err) == (130, "raftpi: interrupted. To continue, run the same command again\n")
     code, _, err = run(*words)

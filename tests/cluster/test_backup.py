@@ -8,13 +8,13 @@ from threading import Event, Thread
 
 import pytest
 
-from raftpi.backup import KeyFile
 from raftpi.cli.main import main
 from raftpi.client import Client
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.raft.log import EntryKind
+from raftpi.recovery.backup_file import KeyFile
 from raftpi.storage.directory import DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.recovery import read_contents

@@ -26,7 +26,6 @@ from raftpi import (
     json_documents,
     status,
 )
-from raftpi.backup import KeyFile
 from raftpi.chaos import plan
 from raftpi.cli import arguments, words
 from raftpi.client import known_nodes, text_commands
@@ -47,6 +46,7 @@ from raftpi.errors import (
 from raftpi.kv import snapshot_format, validation
 from raftpi.local_cluster.files import read_record
 from raftpi.node.snapshots import BlockReader, framed
+from raftpi.recovery.backup_file import KeyFile
 from raftpi.storage import snapshots, wal_format
 from raftpi.storage.damage import DamageFound
 from raftpi.storage.directory import unpack_identity

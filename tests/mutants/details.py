@@ -10,7 +10,6 @@ from collections.abc import Callable
 from types import CodeType
 from typing import Any
 
-from raftpi.fsck import new_cluster
 from raftpi.kv import first_state
 from raftpi.kv.history import History
 from raftpi.kv.leases import LeaseTable
@@ -18,6 +17,7 @@ from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.feature_level import FeatureLevels
 from raftpi.node.leases import LeaseTimers
 from raftpi.node.watches import Watches
+from raftpi.recovery import new_cluster
 from tests.mutants.mutant import CATALOGUE, COORDINATION, Mutant
 
 # The function, the text in it and its replacement, for each mutant of this file.

@@ -6,12 +6,12 @@ import pytest
 
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import FEATURE_LEVEL
-from raftpi.fsck.new_cluster import found_cluster
 from raftpi.kv.first_state import LastingState
 from raftpi.node import CommandCommitted, Node, PeerMessage
 from raftpi.raft.configuration import Configuration
 from raftpi.raft.messages import Hello
 from raftpi.raft.state import ReplicaState
+from raftpi.recovery.new_cluster import found_cluster
 from raftpi.sim.cluster import VirtualCluster
 from raftpi.sim.disk import VirtualDisk
 from raftpi.sim.disk_queue import StorageDevice

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from starlette.testclient import TestClient
 
-from raftpi.backup import KeyFile
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.recovery.backup_file import KeyFile
 from raftpi.web.application import make_application
 from tests.cluster.waiting import wait_until_whole
 from tests.web.fake_cluster import FakeCluster

@@ -12,12 +12,12 @@ from raftpi.command import RECOVERED_INDEX_STEP, Item, Put, Stamp, pack_command
 from raftpi.coordination import RaiseLevel, pack_extended
 from raftpi.errors import DamagedData, DirectoryRefused, NoSpace, ProtocolError
 from raftpi.fsck.held_state import read_held_state
-from raftpi.fsck.new_cluster import NewCluster, finish_cluster, found_cluster
 from raftpi.fsck.repair import check_directory_state, set_aside
 from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.startup import restore_machine
 from raftpi.raft.log import EntryKind, LogEntry
+from raftpi.recovery.new_cluster import NewCluster, finish_cluster, found_cluster
 from raftpi.storage.directory import DataDirectory
 from raftpi.storage.disk import Disk
 from raftpi.storage.real_disk import RealDisk
@@ -259,7 +259,7 @@ def test_a_snapshot_with_invalid_settings_is_damaged_data(monkeypatch):
     disk = MemoryDisk()
     # Only the configuration has them, so the blocks of the state are valid.
     monkeypatch.setattr(
-        "raftpi.fsck.new_cluster.first_blocks",
+        "raftpi.recovery.new_cluster.first_blocks",
         lambda state, index, _, election_us: first_blocks(state, index, b"", election_us),
     )
     found_cluster(

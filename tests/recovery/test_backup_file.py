@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
-from raftpi.backup import BackupHeader, KeyFile, compressed, entry_line, write_backup
 from raftpi.command import Item
 from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
+from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
 
 HEADER = BackupHeader(
     cluster_id=0xF0,

@@ -7,7 +7,7 @@ from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.fsck.held_state import read_held_state
 from raftpi.fsck.repair import set_aside
 from raftpi.storage.directory import DataDirectory
-from tests.fsck.test_new_cluster import DIRECTORY, ITEMS, found, items_in, used
+from tests.recovery.test_new_cluster import DIRECTORY, ITEMS, found, items_in, used
 from tests.storage.memory_disk import MemoryDisk, PowerCut
 
 

@@ -1,0 +1,1 @@
+"""Backups, and the decisions of `raftpi rejoin`, `recover` and `restore`."""
