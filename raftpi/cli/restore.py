@@ -1,21 +1,13 @@
-"""The commands `restore` and `import`."""
+"""The command `restore`."""
 
 import os
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import replace
-from hashlib import blake2b
-from pathlib import Path
-from tempfile import TemporaryFile
-from typing import IO, TYPE_CHECKING
+from contextlib import suppress
+from typing import TYPE_CHECKING
 
-from raftpi.cli.backup import STANDARD, read_lasting, statuses_with_data
-from raftpi.cli.connection import connect, open_client
-from raftpi.cli.key_spool import spool_directory
-from raftpi.cli.output import counted_keys, print_json, print_line, print_note, repeatable, shown
-from raftpi.command import Delete, Put
-from raftpi.coordination import FEATURE_LEVEL, TRANSACTION_COUNT, KeyChange, Transaction
+from raftpi.cli.connection import open_client
+from raftpi.cli.import_keys import open_keys, write_differences
+from raftpi.cli.output import counted_keys, repeatable
+from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
 from raftpi.find_cluster import BOARD_CONFIG
 from raftpi.recovery.backup_file import BackupHeader, KeyFile
@@ -24,222 +16,16 @@ if TYPE_CHECKING:
     from argparse import Namespace
 
     from raftpi.cli.rejoin import RejoinTarget
-    from raftpi.client import Client
     from raftpi.config.file import Config
 
-# The largest transaction that is written. A cluster may allow less.
-BATCH_BYTES = 128 * 1024
-DIGEST_BYTES = 16
-# No key can have this revision, so a write that requires it changes nothing.
-NEVER = 1 << 62
 # How long the other nodes have to say that they are running.
 SURVEY_S = 2.0
-
-
-# --- writing keys into the running cluster --------------------------------------------------
-
-
-@repeatable()
-def import_keys(arguments: "Namespace") -> int:
-    """Write the keys of a file that the cluster does not have yet, or with another value."""
-    with _open_keys(arguments.file) as source:
-        return _write_differences(arguments, source, (b"",))
-
-
-@contextmanager
-def _open_keys(name: str) -> Iterator[KeyFile]:
-    """Open a file with keys, or standard input."""
-    if name != STANDARD:
-        with Path(name).open("rb") as file:
-            yield from _seekable(file, name)
-    elif sys.stdin is None:
-        raise UsageError("the keys are read from standard input, but that is closed")
-    else:
-        if sys.stdin.isatty():
-            print_note("reads keys from standard input, until Ctrl-D")
-        yield from _seekable(sys.stdin.buffer, "standard input")
-
-
-def _seekable(file: IO[bytes], name: str) -> Iterator[KeyFile]:
-    if file.seekable():
-        yield _checked(file, name)
-        return
-    import shutil
-
-    with TemporaryFile(dir=spool_directory()) as copy:
-        shutil.copyfileobj(file, copy)
-        yield _checked(copy, name)
-
-
-def _checked(file: IO[bytes], name: str) -> KeyFile:
-    try:
-        return KeyFile(file, name)
-    except Refused as damage:
-        raise Refused(f"{damage}. Nothing was changed. Use another copy of the backup") from damage
-
-
-def _write_differences(
-    arguments: "Namespace",
-    source: KeyFile,
-    prefixes: tuple[bytes, ...],
-    *,
-    deletes_others: bool = False,
-) -> int:
-    """Write the keys with these prefixes that differ, and print how many.
-
-    All keys of the file are checked before. `deletes_others`: delete the keys that are not in it.
-    """
-    wanted = _WantedKeys(source, prefixes)
-    with connect(arguments) as client:
-        if wanted.digests or deletes_others:
-            names = prefixes if deletes_others else wanted.digests
-            common = _common_prefix(min(names), max(names))
-            read_lasting(arguments, client, statuses_with_data(client), wanted, common)
-        written = wanted.digests.keys() - wanted.present
-        deleted = sorted(key for key in wanted.others if key.startswith(prefixes))
-        deleted = deleted if deletes_others else []
-        if written or deleted:
-            text = f"writes {counted_keys(len(written))} of {len(wanted.digests)}"
-            print_note(text + (f", and deletes {len(deleted)}" if deletes_others else ""))
-            wanted.check_sizes(client)
-        writer = _KeyWriter(client)
-        try:
-            for item in source.items() if written else ():
-                if item.key in written:
-                    writer.add(Put(key=item.key, value=item.value))
-            for key in deleted:
-                writer.add(Delete(key=key))
-            writer.flush()
-        except RaftpiError:
-            count = len(written) + len(deleted)
-            print_note(f"{writer.done_count} of {count} are done; run this again to continue")
-            raise
-    if arguments.json:
-        same_count = len(wanted.digests) - len(written)
-        print_json({"written": len(written), "deleted": len(deleted), "unchanged": same_count})
-    else:
-        text = f"{counted_keys(len(written))} written" + (
-            f", {len(deleted)} deleted" if deleted else ""
-        )
-        if not written and not deleted:
-            text = "nothing to do: all keys are there already"
-            if not wanted.digests:
-                begin = " or ".join(shown(prefix) for prefix in prefixes if prefix)
-                text = "nothing to do: the file has no keys" + (
-                    f" that begin with {begin}" if begin else ""
-                )
-        print_line(text)
-    return 0
-
-
-def _common_prefix(first: bytes, last: bytes) -> bytes:
-    """Return with what both names begin, and so all that are sorted between them."""
-    pairs = enumerate(zip(first, last, strict=False))
-    end = next((at for at, (one, other) in pairs if one != other), min(len(first), len(last)))
-    return first[:end]
-
-
-class _WantedKeys:
-    """The keys of a file with digests of their values, compared with those of the cluster.
-
-    `present` are those that the cluster has with the same value, and `others` its other keys. No
-    values are kept, because all of them may not fit into memory.
-    """
-
-    def __init__(self, source: KeyFile, prefixes: tuple[bytes, ...]) -> None:
-        """Read and check all keys of the file. Raises UsageError for the first mistake."""
-        self.digests: dict[bytes, bytes] = {}
-        self.present: set[bytes] = set()
-        self.others: set[bytes] = set()
-        self._largest = Put(key=b"?", value=b"")
-        for item in source.items():
-            if item.key in self.digests:
-                raise source.mistake(f"the key {shown(item.key)} is there twice")
-            if item.key.startswith(prefixes):
-                self.digests[item.key] = _digest(item.value)
-                if len(item.value) > len(self._largest.value):
-                    self._largest = Put(key=item.key, value=item.value)
-
-    def clear(self) -> None:
-        """Forget the keys of the cluster."""
-        self.present.clear()
-        self.others.clear()
-
-    def take(self, change: KeyChange) -> None:
-        """Compare a key of the cluster. See `Client.read_node`."""
-        digest = self.digests.get(change.key)
-        keys = self.others if digest is None else self.present
-        if change.value is not None and digest in (None, _digest(change.value)):
-            keys.add(change.key)
-        else:
-            keys.discard(change.key)
-
-    def check_sizes(self, client: "Client") -> None:
-        """Raise Refused if the cluster does not allow the longest key or the largest value.
-
-        It is asked with writes that change nothing.
-        """
-        longest = max(self.digests, key=len, default=b"?")
-        for probe in (Delete(key=longest, revision=NEVER), replace(self._largest, revision=NEVER)):
-            try:
-                client.submit(probe)
-            except Refused as error:
-                raise Refused(
-                    f"the key {shown(probe.key)}: {error}. Nothing was changed"
-                ) from error
-
-
-def _digest(value: bytes) -> bytes:
-    return blake2b(value, digest_size=DIGEST_BYTES).digest()
-
-
-class _KeyWriter:
-    """Writes and deletes keys in transactions that are as large as the cluster allows."""
-
-    def __init__(self, client: "Client") -> None:
-        self.done_count = 0
-        self._client = client
-        self._batch: list[Put | Delete] = []
-        self._size_bytes = 0
-        self._limit_count = TRANSACTION_COUNT
-
-    def add(self, operation: Put | Delete) -> None:
-        """Run this operation, soon or with `flush`. Raises the exceptions of `Client.submit`."""
-        value_bytes = len(operation.value) if isinstance(operation, Put) else 0
-        size_bytes = len(operation.key) + value_bytes
-        if len(self._batch) >= self._limit_count or self._size_bytes + size_bytes > BATCH_BYTES:
-            self.flush()
-        self._batch.append(operation)
-        self._size_bytes += size_bytes
-
-    def flush(self) -> None:
-        """Run the operations that are left."""
-        batch, self._batch, self._size_bytes = self._batch, [], 0
-        self._run(batch)
-
-    def _run(self, batch: list[Put | Delete]) -> None:
-        if len(batch) > 1:
-            try:
-                self._client.submit_command(Transaction(operations=tuple(batch)))
-            except Refused:
-                # This cluster allows only smaller ones, or none before `raftpi upgrade finish`. If
-                # there is another reason, the first single operation says it.
-                self._limit_count = half = len(batch) // 2
-                self._run(batch[:half])
-                self._run(batch[half:])
-                return
-        elif batch:
-            self._client.submit(batch[0])
-        self.done_count += len(batch)
-
-
-# --- restore --------------------------------------------------------------------------------
 
 
 @repeatable()
 def restore(arguments: "Namespace") -> int:
     """Make a new cluster from a backup, or write some of its keys into the running cluster."""
-    with _open_keys(arguments.file) as source:
+    with open_keys(arguments.file) as source:
         if source.is_empty:
             raise UsageError(f"{arguments.file} is empty: use another copy of the backup")
         if source.header is None:
@@ -253,7 +39,7 @@ def restore(arguments: "Namespace") -> int:
             # More likely an empty variable in a script.
             raise UsageError("--prefix must not be empty; `raftpi import` writes all keys")
         prefixes = tuple(map(os.fsencode, arguments.prefix))
-        return _write_differences(arguments, source, prefixes, deletes_others=arguments.delete)
+        return write_differences(arguments, source, prefixes, deletes_others=arguments.delete)
 
 
 def _restore_all(arguments: "Namespace", source: KeyFile, header: BackupHeader) -> int:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.cli import restore
+from raftpi.cli import import_keys
 from raftpi.cli.main import main
 from raftpi.client import Entry
 from raftpi.command import Delete, Operation, Put
@@ -270,7 +270,7 @@ def test_a_mistake_is_found_before_anything_is_written(
 def test_transactions_become_smaller_until_the_cluster_allows_them(
     client: Store, run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(restore, "BATCH_BYTES", 200)
+    monkeypatch.setattr(import_keys, "BATCH_BYTES", 200)
     keys = {f"k{number:03}": "v" for number in range(200)}
     (tmp_path / "keys.jsonl").write_text(lines_of(keys))
     for limit_count in (1000, 7, 0):

@@ -116,7 +116,7 @@ raftpi import room.jsonl             with lines like these:
 
 def add_import(commands: "Commands") -> None:
     text = "write keys from lines of JSON"
-    parser = command(commands, "import", text, IMPORT_EXAMPLE, "restore", "import_keys")
+    parser = command(commands, "import", text, IMPORT_EXAMPLE, "import_keys", "import_keys")
     parser.description = IMPORT
     parser.add_argument(
         "file", metavar="FILE", nargs="?", default="-", help="default: standard input"
