@@ -17,7 +17,7 @@ import msgpack
 from raftpi.errors import ProtocolError
 
 # `raftpi recover` and `raftpi restore` make a new cluster that continues an earlier one. Its log,
-# and so its revisions and the tokens of locks, begin this much above the highest known index. So
+# and so its revisions and the tokens of locks, begin in a later step of this size. So
 # they are above all that the earlier cluster has ever given, and `index // RECOVERED_INDEX_STEP`
 # tells which of the two is the later one.
 RECOVERED_INDEX_STEP = 1 << 40

@@ -54,7 +54,7 @@ def _check(path: str, arguments: "Namespace") -> int:
 
 
 def _repair(path: str, arguments: "Namespace") -> int:
-    from raftpi.cli.rejoin import as_owner
+    from raftpi.cli.target import as_owner
     from raftpi.fsck.check import inspect
     from raftpi.fsck.reconstruct import collect_payloads
     from raftpi.fsck.repair import repair

@@ -6,20 +6,22 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import open_client
 from raftpi.cli.import_keys import open_keys, write_differences
+from raftpi.cli.new_cluster import changing, given_bounds, new_id, start_and_print
 from raftpi.cli.output import counted_keys, repeatable
-from raftpi.coordination import FEATURE_LEVEL
-from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
-from raftpi.find_cluster import BOARD_CONFIG
+from raftpi.cli.target import REQUEST_TIMEOUT_S, ConfiguredTarget, find_target
+from raftpi.config.file import load_config
+from raftpi.daemon.memory import limit_of_data
+from raftpi.daemon.node_setup import machine_settings
+from raftpi.errors import RaftpiError, UsageError
+from raftpi.raft.configuration import Configuration
 from raftpi.recovery.backup_file import BackupHeader, KeyFile
+from raftpi.recovery.bounds import bounds_in, highest
+from raftpi.recovery.restore import check_stopped, restore_backup
+from raftpi.status import NodeStatus
+from raftpi.storage.real_disk import RealDisk
 
 if TYPE_CHECKING:
     from argparse import Namespace
-
-    from raftpi.cli.rejoin import RejoinTarget
-    from raftpi.config.file import Config
-
-# How long the other nodes have to say that they are running.
-SURVEY_S = 2.0
 
 
 @repeatable()
@@ -35,6 +37,8 @@ def restore(arguments: "Namespace") -> int:
                 if getattr(arguments, name):
                     raise UsageError(f"--{name} needs --prefix")
             return _restore_all(arguments, source, source.header)
+        if arguments.min_revision or arguments.longest_ttl:
+            raise UsageError("--min-revision and --longest-ttl are for a new cluster, not --prefix")
         if not all(arguments.prefix):
             # More likely an empty variable in a script.
             raise UsageError("--prefix must not be empty; `raftpi import` writes all keys")
@@ -44,60 +48,41 @@ def restore(arguments: "Namespace") -> int:
 
 def _restore_all(arguments: "Namespace", source: KeyFile, header: BackupHeader) -> int:
     """Make a new cluster whose only member is this node."""
-    from raftpi.cli.recover import make_new_cluster
-    from raftpi.cli.rejoin import find_target
-    from raftpi.daemon.node_setup import machine_settings
-    from raftpi.kv.first_state import LastingState
-    from raftpi.raft.configuration import Configuration
-
-    if header.level > FEATURE_LEVEL:
-        raise NewerVersion(
-            f"{arguments.file} needs a newer version of raftpi: install that version"
-        )
-    target = find_target(arguments)
+    target = find_target(arguments, arguments.node_id)
+    bounds = given_bounds(arguments)
     if not arguments.force:
-        _check_stopped(target)
-    config = _config_of(arguments, target)
-    state = LastingState(
-        items=source.items(),
-        revision=header.revision,
-        level=header.level,
-        longest_ttl_ms=header.longest_ttl_ms,
-    )
-    before = Configuration(
-        cluster_id=header.cluster_id,
+        check_stopped(target, _running(target))
+    config = load_config(target.config)
+    settings = Configuration(
+        cluster_id=0,
         members=(),
         timing=config.cluster.timing,
         lease_reads=config.cluster.lease_reads,
         machine_settings=machine_settings(config),
     )
+    bounds = highest(bounds, bounds_in(RealDisk(), target.other_data))
+    limit_bytes = limit_of_data(config.store.limit_bytes)
+    with changing(target):
+        made = restore_backup(
+            RealDisk(),
+            target,
+            header=header,
+            items=source.items(),
+            settings=settings,
+            bounds=bounds,
+            new_id=new_id,
+            limit_bytes=limit_bytes,
+        )
     note = f"{counted_keys(source.count)} were taken from {arguments.file}, made {header.made}"
-    term = max(1, header.term)
-    return make_new_cluster(arguments, target, state, before, term, note, starts=arguments.start)
+    return start_and_print(arguments, target, made, note)
 
 
-def _config_of(arguments: "Namespace", target: "RejoinTarget") -> "Config":
-    from raftpi.config.file import load_config
-
-    if not target.local_directory:
-        return load_config(arguments.config or BOARD_CONFIG)
-    from raftpi.local_cluster.cluster import LocalCluster
-
-    return load_config(LocalCluster.open(target.local_directory).node(target.node_id).config)
-
-
-def _check_stopped(target: "RejoinTarget") -> None:
-    """Raise Refused if another node of the cluster still runs."""
-    running: list[str] = []
+def _running(target: ConfiguredTarget) -> list[NodeStatus]:
+    """Return the statuses of the nodes that answer."""
+    cluster = target.cluster
     with (
         suppress(RaftpiError),
-        open_client(target.cluster.endpoints, SURVEY_S, target.cluster.key) as client,
+        open_client(cluster.endpoints, REQUEST_TIMEOUT_S, cluster.key) as client,
     ):
-        running = [status.name for status in client.status() if status.id != target.node_id]
-    if running:
-        verb = "still runs" if len(running) == 1 else "still run"
-        raise Refused(
-            f"{' and '.join(running)} {verb}, and a restored backup is a new cluster. Stop all "
-            "daemons first, or write single keys into the running cluster with --prefix. "
-            "Nothing was changed"
-        )
+        return client.status()
+    return []

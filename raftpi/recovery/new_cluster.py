@@ -12,9 +12,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from raftpi.command import RECOVERED_INDEX_STEP
-from raftpi.errors import DamagedData, RaftpiError
+from raftpi.coordination import FIRST_LEVEL
+from raftpi.errors import DamagedData, RaftpiError, Refused
 from raftpi.fsck.repair import set_aside
-from raftpi.kv.first_state import LastingState, first_blocks
+from raftpi.kv.first_state import LastingState, first_blocks, locks_held_ms
 from raftpi.node.snapshots import framed
 from raftpi.raft.configuration import Configuration, Member
 from raftpi.raft.log import SnapshotMeta
@@ -34,19 +35,26 @@ from raftpi.storage.snapshots import SnapshotHeader, SnapshotWriter
 from raftpi.storage.store import SEGMENT_BYTES
 from raftpi.storage.wal_writer import LogState, make_segment
 
+# The earlier cluster has fewer entries than this after the highest known one: eight years of 1,000
+# writes a second.
+UNKNOWN_ENTRY_COUNT = RECOVERED_INDEX_STEP // 4
+EXACT_NUMBERS_END = 1 << 53
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewCluster:
     """A new cluster. All its revisions are above `index`.
 
     `set_aside` is the path of the old content, or "" if there was none, or if it was moved there
-    before an interruption.
+    before an interruption. `lock_pause_ms` is how long it grants no lock after its start, or 0 if
+    it has no pause or was made before an interruption.
     """
 
     cluster_id: int
     replica_id: int
     index: int
     set_aside: str
+    lock_pause_ms: int = 0
 
 
 def found_cluster(
@@ -73,7 +81,8 @@ def found_cluster(
     Everything is durable when this returns. After an interruption, `finish_cluster` must be called.
 
     Raises DirectoryRefused if a daemon uses the directory or it belongs to another node,
-    ProtocolError if the keys are not in their order, NoSpace, StorageFailure.
+    ProtocolError if the keys are not in their order, Refused (see `first_index`), NoSpace,
+    StorageFailure.
     """
     directory = DataDirectory(disk, path)
     directory.make()
@@ -89,7 +98,7 @@ def found_cluster(
                 check_owner(directory, found.identity, node_id, name)
                 replaced.append(found.identity.cluster_id)
         identity = Identity(replica_id=new_id(), node_id=node_id, name=name, cluster_id=new_id())
-        index = max(state.revision, _newest_snapshot(disk, directory)) + RECOVERED_INDEX_STEP
+        index = first_index(max(state.revision, _newest_snapshot(disk, directory)), new_id())
         replaced = [*(one for one in earlier if one not in replaced), *replaced]
         configuration = replace(
             before,
@@ -106,9 +115,32 @@ def found_cluster(
             with suppress(RaftpiError):
                 _remove_prepared(disk, directory)
             raise
-        return _use_prepared(disk, directory)
+        made = _use_prepared(disk, directory)
     finally:
         lock.release()
+    if state.level == FIRST_LEVEL:
+        return made
+    pause_ms = locks_held_ms(state.longest_ttl_ms, before.timing.election_max_us)
+    return replace(made, lock_pause_ms=pause_ms)
+
+
+def first_index(known_index: int, random_number: int) -> int:
+    """Return where the log of a cluster begins that continues one with this highest known index.
+
+    It is a random place in the first half of the next step. The step depends on `known_index`
+    alone, because a client ignores a cluster of a lower step than it has seen. The place is random,
+    so that two clusters from one backup most likely give different revisions. The date would not do
+    that: a board without a clock starts with the same one from each new SD card.
+
+    Raises Refused if revisions would come close to the end of JavaScript's exact numbers.
+    """
+    step = (known_index + UNKNOWN_ENTRY_COUNT) // RECOVERED_INDEX_STEP + 1
+    if (step + 1) * RECOVERED_INDEX_STEP > EXACT_NUMBERS_END:
+        raise Refused(
+            f"the revision {known_index} is too high: new ones would reach 2^53, which is the end "
+            "of exact numbers in JavaScript. Nothing was changed"
+        )
+    return step * RECOVERED_INDEX_STEP + random_number % (RECOVERED_INDEX_STEP // 2)
 
 
 def finish_cluster(disk: Disk, path: str) -> NewCluster | None:
@@ -145,7 +177,7 @@ def _newest_snapshot(disk: Disk, directory: DataDirectory) -> int:
     """Return the index of the newest snapshot in the directory and in what was set aside, or 0.
 
     A cluster that continues another one always has a snapshot. So the result is less than
-    RECOVERED_INDEX_STEP below the highest index, also if the directory is damaged.
+    UNKNOWN_ENTRY_COUNT below the highest index, also if the directory is damaged.
     """
     places = [directory, *(DataDirectory(disk, path) for path in directory.set_aside_paths())]
     return max((index for place in places for index in place.snapshot_indexes()), default=0)

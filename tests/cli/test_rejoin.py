@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 from raftpi.cli import rejoin as command
-from raftpi.cli.rejoin import as_owner, why_not_without
+from raftpi.cli.target import as_owner
 from raftpi.errors import Refused, UsageError
+from raftpi.recovery.rejoin import why_not_without
 from raftpi.status import NodeStatus, PeerStatus
 from raftpi.transport.keys import (
     Trust,

@@ -78,7 +78,7 @@ def test_a_node_starts_as_the_only_member_with_the_keys(tmp_path: Path) -> None:
     used(RealDisk(), directory)
     made = found(RealDisk(), directory)
     assert made.set_aside == f"{directory}/set-aside-1"
-    assert made.index == 4 + RECOVERED_INDEX_STEP
+    assert made.index == RECOVERED_INDEX_STEP + 1002
     store = open_store(RealDisk(), directory)
     recovered, snapshot = store.recovered, store.recovered.snapshot
     store.close()
@@ -302,4 +302,4 @@ def test_a_damaged_log_after_a_snapshot_leaves_the_snapshot() -> None:
     inode.cached[40] ^= 1
     held, _ = read_held_state(disk, DIRECTORY)
     assert held.damage
-    assert (held.last_index, held.key_count) == (4 + RECOVERED_INDEX_STEP, 2)
+    assert (held.last_index, held.key_count) == (RECOVERED_INDEX_STEP + 1002, 2)

@@ -15,7 +15,7 @@ def test_its_revisions_are_above_those_of_a_cluster_that_was_set_aside() -> None
     disk = MemoryDisk()
     first = found(disk)
     set_aside(disk, DIRECTORY)
-    assert found(disk, first_id=2000).index == first.index + RECOVERED_INDEX_STEP
+    assert found(disk, first_id=2000).index == first.index + RECOVERED_INDEX_STEP + 1000
 
 
 def test_one_that_was_interrupted_is_finished_and_set_aside_first() -> None:
@@ -36,5 +36,5 @@ def test_one_that_was_interrupted_is_finished_and_set_aside_first() -> None:
             assert items_in(disk) == ITEMS
             kept = DataDirectory(disk, DIRECTORY).set_aside_paths()
             last_indexes = [read_held_state(disk, path)[0].last_index for path in kept]
-            assert last_indexes == [4, 4 + RECOVERED_INDEX_STEP]
+            assert last_indexes == [4, RECOVERED_INDEX_STEP + 1002]
     assert unfinished_count > 3

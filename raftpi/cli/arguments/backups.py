@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING
 
+from raftpi.cli.arguments.data_directories import add_bounds
 from raftpi.cli.arguments.keys_values import add_stale
 from raftpi.cli.parser import add_node_id, command, whole
 
@@ -69,6 +70,7 @@ def add_restore(commands: "Commands") -> None:
         help="with --prefix: delete the keys that begin with P and are not in the backup, except "
         "those with a time to live",
     )
+    add_bounds(restore)
     restore.add_argument("--start", action="store_true", help="also start the daemon")
     restore.add_argument(
         "--force", action="store_true", help="make a new cluster even if other boards still run"

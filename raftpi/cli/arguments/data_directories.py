@@ -8,6 +8,8 @@ from raftpi.cli.parser import (
     add_node_id,
     add_printing,
     bare_command,
+    seconds,
+    whole,
 )
 from raftpi.find_cluster import BOARD_CONFIG
 
@@ -90,10 +92,27 @@ def add_recover(commands: "Commands") -> None:
         help="if an entry of the log cannot be applied, use the state before "
         "it. That entry and all later ones are lost",
     )
+    add_bounds(recover)
     recover.add_argument("--start", action="store_true", help="also start the daemon")
     _add_place(recover)
     add_key(recover, "client key")
     add_printing(recover)
+
+
+def add_bounds(parser: "Parser") -> None:
+    """Add what an operator may know of the earlier cluster, beside its files."""
+    parser.add_argument(
+        "--min-revision",
+        type=whole,
+        metavar="N",
+        help="a late revision or lock token of the lost cluster; all new ones are far above it",
+    )
+    parser.add_argument(
+        "--longest-ttl",
+        type=seconds,
+        metavar="SECONDS",
+        help="the longest time to live with which programs take locks; none is granted for so long",
+    )
 
 
 REJOIN = """\

@@ -1,0 +1,88 @@
+"""What `raftpi recover` and `raftpi restore` have in common: they make a new cluster."""
+
+import math
+from collections.abc import Iterator
+from contextlib import contextmanager
+from random import SystemRandom
+from typing import TYPE_CHECKING
+
+from raftpi.cli.output import print_json, print_line, shown_duration
+from raftpi.cli.target import ConfiguredTarget, as_owner, start_daemon
+from raftpi.errors import DirectoryRefused, UsageError
+from raftpi.kv.validation import TTL_LIMIT_MS
+from raftpi.recovery.bounds import Bounds, operator_bounds
+from raftpi.recovery.new_cluster import NewCluster
+from raftpi.recovery.target import Target
+from raftpi.storage.real_disk import lock_holder
+
+if TYPE_CHECKING:
+    from argparse import Namespace
+
+
+def given_bounds(arguments: "Namespace") -> Bounds:
+    """Return what the options say of the earlier cluster. Raises UsageError."""
+    longest_ttl_ms = math.ceil(1000 * min(arguments.longest_ttl or 0, TTL_LIMIT_MS))
+    if longest_ttl_ms > TTL_LIMIT_MS:
+        limit = shown_duration(1000 * TTL_LIMIT_MS)
+        raise UsageError(f"--longest-ttl is too long: no lock lives longer than {limit}")
+    return operator_bounds(arguments.min_revision or 0, longest_ttl_ms)
+
+
+def new_id() -> int:
+    """Return a random id for a cluster or a replica."""
+    return SystemRandom().getrandbits(62) + 1
+
+
+@contextmanager
+def changing(target: Target) -> Iterator[None]:
+    """Act as the owner of the data directory, and say how to stop a daemon that uses it."""
+    try:
+        with as_owner(target.data):
+            yield
+    except DirectoryRefused as refusal:
+        if not lock_holder(f"{target.data}/lock"):
+            raise
+        raise DirectoryRefused(f"{refusal}. To stop it, run `{target.stop_command}`") from None
+
+
+def start_and_print(
+    arguments: "Namespace", target: ConfiguredTarget, made: NewCluster, note: str = ""
+) -> int:
+    """Start the daemon if that is wanted, and print what to do next.
+
+    `note` says where the keys come from.
+    """
+    if not arguments.json:
+        if note:
+            print_line(note)
+        if made.lock_pause_ms:
+            print_line(
+                f"the new cluster grants locks {shown_duration(1000 * made.lock_pause_ms)} after "
+                "its start, because programs may still trust those of the old one. If they are all "
+                "stopped, `raftpi locks --end-pause` ends this pause"
+            )
+    if arguments.start:
+        start_daemon(target)
+    if arguments.json:
+        print_json(
+            {
+                "id": target.node_id,
+                "name": target.name,
+                "cluster_id": f"{made.cluster_id:016x}",
+                "revision": made.index,
+                "lock_pause_ms": made.lock_pause_ms,
+                "set_aside": made.set_aside or None,
+            }
+        )
+        return 0
+    print_line(f"{target.name} is a cluster of its own. New revisions are above {made.index}")
+    if made.set_aside:
+        print_line(f"the old data is saved in {made.set_aside}")
+    if not arguments.start:
+        print_line(f"next, start it: {target.start_command}")
+    for node in target.cluster.nodes:
+        if node.id != target.node_id:
+            print_line(f"then switch on {node.name}, and run there: {target.join_command(node.id)}")
+    if len(target.cluster.nodes) > 2:
+        print_line("do this for one board after the other")
+    return 0

@@ -1,0 +1,143 @@
+"""Which node `rejoin`, `recover` and `restore` work on, and how they reach its daemon and files."""
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from raftpi.errors import Refused, Timeout, Unavailable, UsageError
+from raftpi.find_cluster import (
+    BOARD_CONFIG,
+    DEFAULT_DIRECTORY,
+    ClusterEndpoints,
+    from_config,
+    from_directory,
+)
+from raftpi.recovery.target import UNIT, Target
+from raftpi.status import NodeStatus
+
+if TYPE_CHECKING:
+    from argparse import Namespace
+
+    from raftpi.client import Client
+
+REQUEST_TIMEOUT_S = 2.0
+UNIT_TIMEOUT_S = 30.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConfiguredTarget(Target):
+    """A node with the path of its raftpi.toml, and its cluster.
+
+    `other_data` are the data directories of the other nodes, if they are on this computer.
+    """
+
+    config: str
+    cluster: ClusterEndpoints
+    other_data: tuple[str, ...] = ()
+
+
+def find_target(arguments: "Namespace", node_id: int | None) -> ConfiguredTarget:
+    """Return the node that the arguments name. Raises UsageError, ConfigurationError."""
+    if arguments.dir and arguments.config:
+        raise UsageError("--dir and --config cannot be used together")
+    key = arguments.key_file or os.environ.get("RAFTPI_KEY") or ""
+    directory = arguments.dir
+    if not directory and not arguments.config and not Path(BOARD_CONFIG).exists():
+        directory = os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY
+    target = (
+        _on_this_computer(directory, node_id)
+        if directory
+        else _on_board(arguments.config or BOARD_CONFIG, node_id, key)
+    )
+    return replace(target, cluster=replace(target.cluster, key=key)) if key else target
+
+
+def _on_this_computer(directory: str, node_id: int | None) -> ConfiguredTarget:
+    from raftpi.local_cluster.cluster import LocalCluster
+
+    cluster = LocalCluster.open(directory)
+    if node_id is None:
+        raise UsageError(
+            f"name a node of the cluster in {cluster.directory}: add its id to the command, like 2"
+        )
+    node = cluster.node(node_id)
+    return ConfiguredTarget(
+        node_id=node.id,
+        name=node.name,
+        data=node.data,
+        cluster=from_directory(str(cluster.directory)),
+        local_directory=str(cluster.directory),
+        config=str(node.config),
+        other_data=tuple(other.data for other in cluster.nodes if other.id != node.id),
+    )
+
+
+def _on_board(path: str, node_id: int | None, key: str) -> ConfiguredTarget:
+    from raftpi.config.file import load_config
+
+    config = load_config(path)
+    if node_id not in (None, config.node.id):
+        raise UsageError(
+            f"{path} belongs to {config.me.name}; run this command on the board whose data "
+            "directory is damaged"
+        )
+    return ConfiguredTarget(
+        node_id=config.node.id,
+        name=config.me.name,
+        data=str(config.node.data),
+        cluster=from_config(path, has_key=bool(key)),
+        config=path,
+    )
+
+
+def start_daemon(target: Target) -> None:
+    """Start the daemon, without waiting until it is ready. Raises Refused if that fails."""
+    if target.local_directory:
+        from raftpi.local_cluster.cluster import LocalCluster
+
+        LocalCluster.open(target.local_directory).spawn(target.node_id)
+        return
+    import subprocess
+
+    advice = "start it yourself and run this command again"
+    try:
+        done = subprocess.run(
+            ["systemctl", "start", "--no-block", UNIT],
+            capture_output=True,
+            text=True,
+            timeout=UNIT_TIMEOUT_S,
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Refused(f"cannot start the daemon: {error}; {advice}") from error
+    if done.returncode:
+        reason = done.stderr.strip() or f"systemctl ended with {done.returncode}"
+        raise Refused(f"cannot start the daemon: {reason}; {advice}")
+
+
+@contextmanager
+def as_owner(path: str) -> Iterator[None]:
+    """Let root act as the owner of a directory, so that new files in it belong to the owner."""
+    if os.geteuid() != 0 or not Path(path).exists():
+        yield
+        return
+    owner = Path(path).stat()
+    group_before = os.getegid()
+    os.setegid(owner.st_gid)
+    os.seteuid(owner.st_uid)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(group_before)
+
+
+def statuses_of(client: "Client") -> Sequence[NodeStatus]:
+    """Return the statuses of the nodes that answer."""
+    try:
+        return client.status()
+    except (Timeout, Unavailable):
+        return ()

@@ -1,0 +1,228 @@
+"""What is left of a cluster that has lost its majority, and a new one from it."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from raftpi.client.known_nodes import match_name
+from raftpi.errors import DamagedData, RaftpiError, Refused
+from raftpi.fsck.held_state import HeldState
+from raftpi.kv.first_state import LastingState
+from raftpi.kv.state_machine import KeyValueMachine
+from raftpi.node.failed_entry import BEFORE_FAILED_ENTRY
+from raftpi.raft.configuration import majority
+from raftpi.recovery.bounds import Bounds, bounds_in, bounds_of, highest, set_aside_paths
+from raftpi.recovery.new_cluster import NewCluster, found_cluster
+from raftpi.recovery.rejoin import leader_of
+from raftpi.recovery.target import Target
+from raftpi.status import NodeStatus
+from raftpi.storage.disk import Disk
+
+
+@dataclass(slots=True)
+class Survey:
+    """What the directories hold, and the state machine of the best one."""
+
+    held: list[HeldState]
+    problems: dict[str, str]
+    best: HeldState | None = None
+    machine: KeyValueMachine | None = None
+
+
+def survey_directories(
+    paths: Sequence[str], read: Callable[[str], tuple[HeldState, KeyValueMachine]]
+) -> Survey:
+    """Read all directories with `read`. Only the state of the best one stays in memory."""
+    survey = Survey([], {})
+    for path in paths:
+        try:
+            held, machine = read(path)
+        except RaftpiError as error:
+            survey.problems[path] = str(error)
+            continue
+        survey.held.append(held)
+        if held.configuration is not None and (
+            survey.best is None or held.position > survey.best.position
+        ):
+            survey.best, survey.machine = held, machine
+    return survey
+
+
+def voters_of(held: HeldState) -> dict[int, str]:
+    """Return id and name of the nodes that have a vote according to this directory."""
+    configuration = held.configuration
+    if configuration is None:
+        return {}
+    voters = configuration.voters()
+    return {one.node_id: one.name for one in configuration.members if one.replica_id in voters}
+
+
+def lost_entries(held: HeldState, *, is_accepted: bool) -> str:
+    """Return how many entries are lost because one cannot be applied, or "" if none is.
+
+    Raises DamagedData unless the operator accepts that.
+    """
+    failed = held.failed
+    if failed is None:
+        return ""
+    lost = "1 entry is" if failed.lost_count == 1 else f"{failed.lost_count} entries are"
+    problem = f"log entry {failed.index} of {held.path} cannot be applied ({failed.reason})"
+    if not is_accepted:
+        raise DamagedData(
+            f"{problem}. Install a later release, or add {BEFORE_FAILED_ENTRY} to use the state "
+            f"before it: then {lost} lost. Nothing was changed"
+        )
+    return f"{problem}. The state before it is used: {lost} lost"
+
+
+# --- the new cluster ------------------------------------------------------------------------
+
+
+def is_only_voter(target: Target, best: HeldState) -> bool:
+    """Return whether the node has a majority alone, so that it needs no new cluster."""
+    return not _others(target, best) and best.path == target.data and best.failed is None
+
+
+def check_lost(
+    target: Target, best: HeldState, lost: Sequence[str], statuses: Sequence[NodeStatus]
+) -> None:
+    """Raise Refused if a new cluster may lose or split data.
+
+    `lost` must name all other voters, and none of them may answer.
+    """
+    others = _others(target, best)
+    named = {match_name(name, others) for name in lost}
+    if named != set(others):
+        unknown = sorted(named - set(others))
+        raise Refused(
+            (f"{_listed(unknown)} had no vote. " if unknown else "")
+            + f"--lost must name all boards that had a vote, but not this one: {_listed(others)}. "
+            f"{_demand(others)} Nothing was changed. Then run: " + _command(target, best, others)
+        )
+    leader = leader_of(statuses)
+    if leader is not None and leader.id != target.node_id:
+        raise Refused(f"{_no_need(leader, best, target)} Nothing was changed")
+    running = [status.name for status in statuses if status.name in others]
+    if running:
+        problem = "runs: switch it off" if len(running) == 1 else "run: switch them off"
+        raise Refused(f"{_listed(running)} still {problem} first. Nothing was changed")
+
+
+def recover_cluster(
+    disk: Disk, target: Target, survey: Survey, *, bounds: Bounds, new_id: Callable[[], int]
+) -> NewCluster:
+    """Make a new cluster from the best state, whose only member is the target.
+
+    Call `check_lost` first. `bounds` is what is known beside the directories. `new_id` and the
+    errors: see `found_cluster`.
+    """
+    best, machine = survey.best, survey.machine
+    assert best is not None
+    assert best.configuration is not None
+    assert machine is not None
+    known = highest(
+        bounds, *map(bounds_of, survey.held), bounds_in(disk, set_aside_paths(disk, target.data))
+    )
+    return found_cluster(
+        disk,
+        target.data,
+        node_id=target.node_id,
+        name=target.name,
+        state=LastingState(
+            items=machine.lasting_items(),
+            revision=known.min_revision,
+            level=known.level,
+            longest_ttl_ms=known.longest_ttl_ms,
+        ),
+        before=best.configuration,
+        term=max(held.term for held in survey.held),
+        new_id=new_id,
+    )
+
+
+def _others(target: Target, best: HeldState) -> list[str]:
+    return [name for node_id, name in voters_of(best).items() if node_id != target.node_id]
+
+
+# --- what to do next ------------------------------------------------------------------------
+
+
+def advice(
+    survey: Survey,
+    best: HeldState,
+    target: Target | None,
+    statuses: Sequence[NodeStatus],
+) -> list[str]:
+    """Return what to do next."""
+    leader = leader_of(statuses)
+    if leader is not None:
+        return [_no_need(leader, best, target)]
+    own_id = target.node_id if target is not None else best.identity.node_id
+    better = [one for one in statuses if one.last_index > best.last_index and one.id != own_id]
+    if better:
+        most = max(better, key=lambda status: status.last_index)
+        return [
+            f"{most.name} runs and has more: its last entry is {most.last_index}.",
+            f"Run `raftpi recover` on {most.name}.",
+        ]
+    lines = [f"The most complete data is in {best.path}."] if len(survey.held) > 1 else []
+    voters = voters_of(best)
+    others = [name for node_id, name in voters.items() if node_id != own_id]
+    stop = target.stop_command if target is not None else "stop the daemon of this board"
+    steps = [*([_demand(others)] if others else []), stop, _command(target, best, others)]
+    numbered = [f"  {number}. {step}" for number, step in enumerate(steps, 1)]
+    if best.failed is not None:
+        return [*lines, f"To go on from the state before entry {best.failed.index}:", *numbered]
+    if not others:
+        name = target.name if target is not None else best.identity.name
+        return [*lines, f"{name} is the only voter of its cluster. Start it: nothing is lost."]
+    return [
+        *lines,
+        f"It ends with entry {best.last_index}. What the others confirmed later is missing.",
+        "",
+        f"If {majority(len(voters))} of {', '.join(voters.values())} can still start, start them: "
+        "then nothing is lost.",
+        "If not, make a new cluster from this data:",
+        *numbered,
+    ]
+
+
+def _demand(others: Sequence[str]) -> str:
+    """Return the condition for a new cluster, and the reason."""
+    if len(others) == 1:
+        return f"Switch {others[0]} off, and keep it off."
+    return (
+        f"Switch {_listed(others)} off, and keep them off. If {majority(len(others) + 1)} of them "
+        "came back with their old data, they would be a majority of the old cluster, and accept "
+        "writes that the new one never gets."
+    )
+
+
+def _command(target: Target | None, best: HeldState, others: Sequence[str]) -> str:
+    """Return the command that makes the new cluster."""
+    own = "" if target is None else target.data
+    place = "" if best.path == own else f" {best.path}"
+    lost = "--new-cluster" if best.failed is None else f"--new-cluster {BEFORE_FAILED_ENTRY}"
+    if others:
+        lost += f" --lost {' '.join(others)}"
+    if target is None:
+        return f"sudo raftpi recover {lost}   (on {best.identity.name})"
+    if target.local_directory:
+        return f"raftpi recover {target.node_id}{place} --dir {target.local_directory} {lost}"
+    return f"sudo raftpi recover{place} {lost}"
+
+
+def _no_need(leader: NodeStatus, best: HeldState, target: Target | None) -> str:
+    """Return why no new cluster is needed while this node leads."""
+    if target is not None and leader.cluster_id != best.identity.cluster_id:
+        return (
+            f"{leader.name} leads a cluster to which this data does not belong. To join it, run "
+            f"`{target.join_command(target.node_id)}`."
+        )
+    return (
+        f"The cluster works: {leader.name} leads it. Replace a lost board with `raftpi rejoin` on "
+        "the new one."
+    )
+
+
+def _listed(names: Sequence[str]) -> str:
+    return " and ".join([", ".join(names[:-1]), names[-1]] if len(names) > 1 else names)

@@ -1,0 +1,93 @@
+"""A new cluster from a backup (`raftpi restore`)."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from raftpi.command import Item
+from raftpi.coordination import FEATURE_LEVEL
+from raftpi.errors import NewerVersion, Refused
+from raftpi.kv.first_state import LastingState
+from raftpi.kv.store import item_bytes
+from raftpi.node.events import megabytes
+from raftpi.raft.configuration import Configuration
+from raftpi.recovery.backup_file import BackupHeader
+from raftpi.recovery.bounds import Bounds, bounds_in, highest, set_aside_paths
+from raftpi.recovery.new_cluster import NewCluster, finish_cluster, found_cluster
+from raftpi.recovery.target import Target
+from raftpi.status import NodeStatus
+from raftpi.storage.disk import Disk
+
+
+def check_stopped(target: Target, statuses: Sequence[NodeStatus]) -> None:
+    """Raise Refused if another node of the cluster still runs."""
+    running = [status.name for status in statuses if status.id != target.node_id]
+    if running:
+        verb = "still runs" if len(running) == 1 else "still run"
+        raise Refused(
+            f"{' and '.join(running)} {verb}, and a restored backup is a new cluster. Stop all "
+            "daemons first, or write single keys into the running cluster with --prefix. "
+            "Nothing was changed"
+        )
+
+
+def restore_backup(
+    disk: Disk,
+    target: Target,
+    *,
+    header: BackupHeader,
+    items: Iterable[Item],
+    settings: Configuration,
+    bounds: Bounds,
+    new_id: Callable[[], int],
+    limit_bytes: int = 0,
+) -> NewCluster:
+    """Make a new cluster with the keys of a backup, whose only member is the target.
+
+    `settings` has the timing and the limits of the new cluster; its id and members are not used.
+    `bounds` is what is known beside the backup and the target's directory. `limit_bytes` is how
+    much data the node may hold, or 0 for any. `new_id`: see `found_cluster`.
+
+    Raises NewerVersion, Refused if the keys exceed the limit, and what `found_cluster` does. Then
+    the old content stays.
+    """
+    if header.level > FEATURE_LEVEL:
+        raise NewerVersion("the backup needs a newer version of raftpi: install that version")
+    finish_cluster(disk, target.data)  # or it could not be read
+    known = highest(
+        bounds,
+        Bounds(
+            min_revision=header.revision, longest_ttl_ms=header.longest_ttl_ms, level=header.level
+        ),
+        bounds_in(disk, [target.data, *set_aside_paths(disk, target.data)]),
+    )
+    return found_cluster(
+        disk,
+        target.data,
+        node_id=target.node_id,
+        name=target.name,
+        state=LastingState(
+            items=_within(items, limit_bytes, target.name) if limit_bytes else items,
+            revision=known.min_revision,
+            level=known.level,
+            longest_ttl_ms=known.longest_ttl_ms,
+        ),
+        before=replace(settings, cluster_id=header.cluster_id, members=(), replaced_clusters=()),
+        term=max(1, header.term),
+        new_id=new_id,
+    )
+
+
+def _within(items: Iterable[Item], limit_bytes: int, name: str) -> Iterator[Item]:
+    """Yield the items. Raise Refused after the last one if they take more memory than the limit."""
+    size_bytes = 0
+    for item in items:
+        size_bytes += item_bytes(len(item.key), len(item.value))
+        if size_bytes <= limit_bytes:
+            yield item
+    if size_bytes > limit_bytes:
+        raise Refused(
+            f"the keys of the backup take {megabytes(size_bytes)} of memory, and the data limit of "
+            f"{name} is {megabytes(limit_bytes)}. Nothing was changed. Restore it on a board with "
+            "more memory, raise `limit_bytes` in the section [store] of raftpi.toml, or write only "
+            "some keys into a running cluster with --prefix"
+        )

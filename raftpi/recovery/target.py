@@ -1,0 +1,45 @@
+"""The node whose data directory is replaced, and the commands that messages name for it."""
+
+from dataclasses import dataclass
+
+UNIT = "raftpi"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Target:
+    """A node and the path of its data directory.
+
+    `local_directory` is the directory of a cluster on this computer, or "" on a board.
+    """
+
+    node_id: int
+    name: str
+    data: str
+    local_directory: str = ""
+
+    @property
+    def start_command(self) -> str:
+        """The command that starts the daemon."""
+        if self.local_directory:
+            return f"raftpi cluster start {self.node_id} --dir {self.local_directory}"
+        return f"sudo systemctl start {UNIT}"
+
+    @property
+    def stop_command(self) -> str:
+        """The command that stops the daemon."""
+        if self.local_directory:
+            return f"raftpi cluster stop {self.node_id} --dir {self.local_directory}"
+        return f"sudo systemctl stop {UNIT}"
+
+    @property
+    def log_command(self) -> str:
+        """The command that shows why the daemon does not start."""
+        if self.local_directory:
+            return f"raftpi cluster logs {self.node_id} --dir {self.local_directory}"
+        return f"journalctl -u {UNIT} -n 20"
+
+    def join_command(self, node_id: int) -> str:
+        """Return the command with which another node joins a new cluster of this one."""
+        if self.local_directory:
+            return f"raftpi rejoin {node_id} --dir {self.local_directory} --force --start"
+        return "sudo raftpi rejoin --force --start"
