@@ -140,7 +140,9 @@ class RequestHandler:
                 self._node.transfer(caller, request.target, now_us)
         elif isinstance(request, MembershipRequest):
             if self._is_admin(caller, role, "changing members"):
-                change = MemberChange(verb=request.verb, node_id=request.node_id)
+                change = MemberChange(
+                    verb=request.verb, node_id=request.node_id, force=request.force
+                )
                 self._node.change_members(caller, change, now_us)
         elif isinstance(request, EntriesRequest):
             # The log also contains values that were overwritten or deleted since.

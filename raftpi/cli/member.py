@@ -1,7 +1,7 @@
 """The commands `member`, `transfer` and `identify`.
 
 The leader only starts a change of the membership or of the leader. So these commands poll the
-statuses of the nodes until the change is done.
+statuses of the nodes until the change is done. `--timeout` limits the whole command.
 """
 
 import time
@@ -19,6 +19,32 @@ if TYPE_CHECKING:
 
     from raftpi.client import Client
     from raftpi.status import NodeStatus
+
+# A request with less time could not be answered at all.
+SHORTEST_REQUEST_S = 0.05
+
+
+class _Deadline:
+    """The end of a step that may take `duration_s` from now on."""
+
+    def __init__(self, duration_s: float) -> None:
+        self.duration_s = duration_s
+        self._end_us = clock.now_us() + int(duration_s * 1_000_000)
+
+    @property
+    def is_over(self) -> bool:
+        return clock.now_us() >= self._end_us
+
+    @property
+    def request_s(self) -> float:
+        """How long the next request may take."""
+        return max(SHORTEST_REQUEST_S, round((self._end_us - clock.now_us()) / 1_000_000, 2))
+
+    @property
+    def status_s(self) -> float:
+        """How long to wait for the statuses. A silent node must leave time for what follows."""
+        return max(SHORTEST_REQUEST_S, min(TIMEOUT_S, self.request_s / 2))
+
 
 # --- raftpi member --------------------------------------------------------------------------
 
@@ -58,11 +84,15 @@ def show(arguments: "Namespace") -> int:
 def change(arguments: "Namespace") -> int:
     """Start a change of the membership, and wait until it is done."""
     verb = "learn" if getattr(arguments, "learner", False) else arguments.verb
+    force = getattr(arguments, "force", False)
     with connect(arguments) as client:
-        before = members_of(client.status())
+        deadline = _Deadline(arguments.timeout or TIMEOUT_S)
+        before = members_of(client.status(timeout_s=deadline.status_s))
         node = match_name(arguments.node, [str(member["name"]) for member in before])
-        _start_change(client, verb, node, arguments.timeout or TIMEOUT_S)
-        after = _wait_for_change(client, before, verb, node)
+        _start_change(client, verb, node, deadline, force=force)
+        if not arguments.timeout:
+            deadline = _Deadline(CHANGE_TIMEOUT_S)
+        after = _wait_for_change(client, before, verb, node, deadline)
     if arguments.json:
         print_json({"members": after})
     else:
@@ -72,17 +102,18 @@ def change(arguments: "Namespace") -> int:
     return 0
 
 
-def _start_change(client: "Client", verb: str, node: str, timeout_s: float) -> None:
+def _start_change(
+    client: "Client", verb: str, node: str, deadline: _Deadline, *, force: bool
+) -> None:
     """Let the leader start the change. Wait for a new node that has just been started.
 
     Raises the leader's last Refused.
     """
-    deadline_us = clock.now_us() + int(timeout_s * 1_000_000)
     while True:
         try:
-            client.change_members(verb, node)
+            client.change_members(verb, node, force=force, timeout_s=deadline.request_s)
         except Refused as refusal:
-            if NOT_ANNOUNCED not in str(refusal) or clock.now_us() >= deadline_us:
+            if NOT_ANNOUNCED not in str(refusal) or deadline.is_over:
                 raise
             time.sleep(POLL_S)
         else:
@@ -90,17 +121,16 @@ def _start_change(client: "Client", verb: str, node: str, timeout_s: float) -> N
 
 
 def _wait_for_change(
-    client: "Client", before: list[dict[str, object]], verb: str, node: str
+    client: "Client", before: list[dict[str, object]], verb: str, node: str, deadline: _Deadline
 ) -> list[dict[str, object]]:
     """Return the members when the change is done. Raises Timeout."""
-    deadline_us = clock.now_us() + int(CHANGE_TIMEOUT_S * 1_000_000)
     while True:
-        members = members_of(client.status())
-        if _is_done(before, members, verb, node):
+        members = members_of(client.status(timeout_s=deadline.status_s))
+        if members and _is_done(before, members, verb, node):
             return members
-        if clock.now_us() >= deadline_us:
+        if deadline.is_over:
             raise Timeout(
-                f"the change is not finished after {CHANGE_TIMEOUT_S:g} s. It continues in the "
+                f"the change is not finished after {deadline.duration_s:g} s. It continues in the "
                 "background; see: raftpi member list"
             )
         time.sleep(POLL_S)
@@ -165,9 +195,12 @@ TRANSFER_TIMEOUT_S = 3.0
 def transfer(arguments: "Namespace") -> int:
     """Transfer leadership to a node, or to the most up-to-date follower; print the new leader."""
     with connect(arguments) as client:
-        before = _leader(client)
-        client.transfer(arguments.node)
-        after = _wait_for_leader(client, before, arguments.node)
+        deadline = _Deadline(arguments.timeout or TIMEOUT_S)
+        before = _leader(client, deadline)
+        client.transfer(arguments.node, timeout_s=deadline.request_s)
+        if not arguments.timeout:
+            deadline = _Deadline(TRANSFER_TIMEOUT_S)
+        after = _wait_for_leader(client, before, arguments.node, deadline)
     if arguments.json:
         print_json({"leader": after.id, "name": after.name, "term": after.term})
     else:
@@ -176,30 +209,30 @@ def transfer(arguments: "Namespace") -> int:
 
 
 def _wait_for_leader(
-    client: "Client", before: "NodeStatus | None", wanted: str | None
+    client: "Client", before: "NodeStatus | None", wanted: str | None, deadline: _Deadline
 ) -> "NodeStatus":
     """Return the leader of a later term than `before`, or `wanted` if it already was the leader.
 
     Raises Timeout.
     """
-    deadline_us = clock.now_us() + int(TRANSFER_TIMEOUT_S * 1_000_000)
     while True:
-        leader = _leader(client)
+        leader = _leader(client, deadline)
         if leader is not None:
             is_new = before is None or leader.term > before.term
             names = [leader.name, *(peer.name for peer in leader.peers)]
             if is_new or match_name(wanted or "", names) in (str(leader.id), leader.name):
                 return leader
-        if clock.now_us() >= deadline_us:
+        if deadline.is_over:
             raise Timeout(
                 f"the transfer has started, but there is no new leader after "
-                f"{TRANSFER_TIMEOUT_S:g} s; see: raftpi status"
+                f"{deadline.duration_s:g} s; see: raftpi status"
             )
         time.sleep(TRANSFER_POLL_S)
 
 
-def _leader(client: "Client") -> "NodeStatus | None":
-    leaders = [status for status in client.status() if status.role == "leader"]
+def _leader(client: "Client", deadline: _Deadline) -> "NodeStatus | None":
+    statuses = client.status(timeout_s=deadline.status_s)
+    leaders = [status for status in statuses if status.role == "leader"]
     return max(leaders, key=lambda status: status.term, default=None)
 
 

@@ -316,11 +316,15 @@ class AsyncClient:
     async def members(self) -> builtins.list[Address]:
         return await self._run(cluster_calls.members, self._timeout_us)
 
-    async def transfer(self, node: int | str | None = None) -> None:
-        await self._run(cluster_calls.transfer, node, self._timeout_us)
+    async def transfer(
+        self, node: int | str | None = None, *, timeout_s: float | None = None
+    ) -> None:
+        await self._run(cluster_calls.transfer, node, self._in_us(timeout_s))
 
-    async def change_members(self, verb: str, node: int | str) -> None:
-        await self._run(cluster_calls.change_members, verb, node, self._timeout_us)
+    async def change_members(
+        self, verb: str, node: int | str, *, force: bool = False, timeout_s: float | None = None
+    ) -> None:
+        await self._run(cluster_calls.change_members, verb, node, force, self._in_us(timeout_s))
 
     async def finish_upgrade(self) -> int:
         return await self._run(cluster_calls.finish_upgrade, self._timeout_us)

@@ -531,18 +531,21 @@ class Client:
         """
         return self._run(cluster_calls.members, self._timeout_us)
 
-    def transfer(self, node: int | str | None = None) -> None:
+    def transfer(self, node: int | str | None = None, *, timeout_s: float | None = None) -> None:
         """Transfer leadership to another node. Return when the leader has started the transfer.
 
         `node`: the id or name of a member; None means the follower with the most up-to-date log.
+        `timeout_s`: how many seconds the call may take; None means the client's own timeout.
 
         An encrypted cluster requires an admin key. Raises Refused if the leader rejects the
         request, Timeout (leadership may be transferred), Unavailable, and UsageError if there is no
         such member.
         """
-        self._run(cluster_calls.transfer, node, self._timeout_us)
+        self._run(cluster_calls.transfer, node, self._in_us(timeout_s))
 
-    def change_members(self, verb: str, node: int | str) -> None:
+    def change_members(
+        self, verb: str, node: int | str, *, force: bool = False, timeout_s: float | None = None
+    ) -> None:
         """Change the membership of one node. Return when the leader has started the change.
 
         `verb`: what to do with the node:
@@ -554,12 +557,15 @@ class Client:
         - "replace": let it join again after it has lost its data.
 
         `node`: the id or name of the node. It must be in the configuration of the nodes.
+        `force`: make the change even if no majority of the voters after it works. Writes then stop
+        until enough of them are back.
+        `timeout_s`: how many seconds the call may take; None means the client's own timeout.
 
         An encrypted cluster requires an admin key. Raises Refused with the reason if the leader
         rejects the change, Timeout (the change may take place), Unavailable, and UsageError if no
         such node is known.
         """
-        self._run(cluster_calls.change_members, verb, node, self._timeout_us)
+        self._run(cluster_calls.change_members, verb, node, force, self._in_us(timeout_s))
 
     def finish_upgrade(self) -> int:
         """Allow what the new release can do, after all members were upgraded. Return the level.

@@ -173,14 +173,23 @@ def members(caller: Caller, timeout_us: int) -> Steps[list[Address]]:
 def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[None]:
     """Transfer leadership to a node, or to the follower with the most up-to-date log."""
     if node is not None:
-        yield from _look_for(caller, node, caller.now_us() + timeout_us)
+        timeout_us = yield from _time_left_after_looking(caller, node, timeout_us)
     yield from caller.ask_leader(TransferCall(node, caller.nodes), timeout_us)
 
 
-def change_members(caller: Caller, verb: str, node: int | str, timeout_us: int) -> Steps[None]:
+def change_members(
+    caller: Caller, verb: str, node: int | str, force: bool, timeout_us: int
+) -> Steps[None]:
     """Change the membership of one node."""
-    yield from _look_for(caller, node, caller.now_us() + timeout_us)
-    yield from caller.ask_leader(MembershipCall(verb, node, caller.nodes), timeout_us)
+    timeout_us = yield from _time_left_after_looking(caller, node, timeout_us)
+    yield from caller.ask_leader(MembershipCall(verb, node, caller.nodes, force=force), timeout_us)
+
+
+def _time_left_after_looking(caller: Caller, node: int | str, timeout_us: int) -> Steps[int]:
+    until_us = caller.now_us() + timeout_us
+    yield from _look_for(caller, node, until_us)
+    # In whole milliseconds, because errors name this time.
+    return max(0, -(-(until_us - caller.now_us()) // 1000) * 1000)
 
 
 def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:

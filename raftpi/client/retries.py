@@ -236,8 +236,11 @@ class MembershipCall:
     retry = RetryRule.NEVER
     needs_commit_index = False
 
-    def __init__(self, verb: str, node: int | str, nodes: KnownNodes) -> None:
-        """`verb` as in `MembershipRequest`; `node` is an id or a name."""
+    def __init__(
+        self, verb: str, node: int | str, nodes: KnownNodes, *, force: bool = False
+    ) -> None:
+        """`verb` and `force` as in `MembershipRequest`; `node` is an id or a name."""
+        self._force = force
         self._verb = verb
         self._node = node
         self._nodes = nodes
@@ -248,7 +251,11 @@ class MembershipCall:
     def request(self, request_id: int) -> Request:
         """Return the request. Raises UsageError if no such node is known."""
         node_id = self._nodes.resolve(self._node)
-        return checked(MembershipRequest(request_id=request_id, verb=self._verb, node_id=node_id))
+        return checked(
+            MembershipRequest(
+                request_id=request_id, verb=self._verb, node_id=node_id, force=self._force
+            )
+        )
 
 
 # While no leader is known, the next node is asked too if the last one is silent for this long.

@@ -27,6 +27,7 @@ from raftpi.node.interfaces import (
     TransferStarted,
 )
 from raftpi.node.members import JoiningNodes, MemberChange, PeerLiveness, ReplicaLocations
+from raftpi.node.silence import why_writes_would_stop
 from raftpi.raft import roles
 from raftpi.raft.driver import Driver, Output
 from raftpi.raft.events import ChangeMembership, Propose, Read, TransferLeadership
@@ -331,6 +332,8 @@ class ClientRequests:
             self.reject_if_unavailable(request, applied_index, now_us)
             return
         members, reason = joining_nodes.members_after(change, configuration)
+        if not reason and not change.force:
+            reason = why_writes_would_stop(self._raft.state, self._liveness, members, now_us)
         if not reason:
             reason = self._driver.step(ChangeMembership(members), now_us).refusal
         if reason:

@@ -22,7 +22,7 @@ from raftpi.node.events import NodeEvent
 from raftpi.node.interfaces import PeerMessage
 from raftpi.raft import health, membership
 from raftpi.raft.bootstrap import HELLO_INTERVAL_US, Bootstrap
-from raftpi.raft.configuration import NO_CONFIGURATION, Configuration, Member, is_quorum
+from raftpi.raft.configuration import NO_CONFIGURATION, Configuration, Member, Timing, is_quorum
 from raftpi.raft.log import RaftLog
 from raftpi.raft.messages import (
     AppendEntries,
@@ -143,20 +143,19 @@ class PeerLiveness:
         return self._heard_before_us.get(replica_id, -1) if heard_us is None else heard_us
 
     def alive_count(self, configuration: Configuration, now_us: int) -> int:
-        """Return how many voters are alive: this one and those heard from recently.
-
-        "Recently" means within two election timeouts.
-        """
-        return len(self._alive(configuration, now_us))
+        """Return how many voters are alive."""
+        return len(self.alive(configuration.voters(), configuration.timing, now_us))
 
     def is_quorum_alive(self, configuration: Configuration, now_us: int) -> bool:
         """Return True if those voters are a majority (of both configurations during a change)."""
-        return is_quorum(configuration, self._alive(configuration, now_us))
+        alive = self.alive(configuration.voters(), configuration.timing, now_us)
+        return is_quorum(configuration, alive)
 
-    def _alive(self, configuration: Configuration, now_us: int) -> list[int]:
-        window_us = 2 * configuration.timing.election_max_us
+    def alive(self, voters: Iterable[int], timing: Timing, now_us: int) -> list[int]:
+        """Return those of `voters` that were heard within two election timeouts, and this one."""
+        window_us = 2 * timing.election_max_us
         alive: list[int] = []
-        for voter in configuration.voters():
+        for voter in voters:
             ago_us = self.heard_us_ago(voter, now_us)
             if voter == self._own_replica_id or 0 <= ago_us <= window_us:
                 alive.append(voter)
@@ -213,11 +212,13 @@ class HelloBeforeContact:
 class MemberChange:
     """A membership change requested by an administrator: one of VERBS, and the node `node_id`.
 
-    "learn" adds a node that remains a learner until it is promoted.
+    "learn" adds a node that remains a learner until it is promoted. `force`: change the voters even
+    if no majority of the new ones works.
     """
 
     verb: str
     node_id: int
+    force: bool = False
 
 
 class JoiningNodes:

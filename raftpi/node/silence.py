@@ -8,11 +8,13 @@ Each node reports one silence only once, however often the leader changes. It al
 of a silence that it has reported.
 """
 
+from collections.abc import Sequence
+
 from raftpi.node import events
 from raftpi.node.events import NodeEvent
 from raftpi.node.members import PeerLiveness
-from raftpi.raft import health
-from raftpi.raft.configuration import Timing, is_quorum, majority
+from raftpi.raft import health, membership
+from raftpi.raft.configuration import Member, Timing, is_quorum, majority
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
@@ -126,14 +128,48 @@ def cut_off_us(timing: Timing) -> int:
     return max(CUT_OFF_US, CUT_OFF_TIMEOUT_COUNT * timing.election_max_us)
 
 
-def spare_count(state: ReplicaState, now_us: int) -> int:
-    """Return how many more voters may fail before this leader can no longer commit anything."""
+def _working(state: ReplicaState, now_us: int) -> set[int]:
+    """Return this leader, and the members that answer it and can store entries."""
     recent_us = 2 * state.timing.election_max_us
     working = {state.replica_id}
     for peer, progress in state.leadership.progress.items():
         is_heard = now_us - progress.heard_us <= recent_us
         if is_heard and progress.disk_healthy and health.counts(state, peer):
             working.add(peer)
+    return working
+
+
+def why_writes_would_stop(
+    state: ReplicaState, liveness: PeerLiveness, members: Sequence[Member], now_us: int
+) -> str:
+    """Return why this leader should not change the members to `members`, or "" if it may.
+
+    A change is in force before it is committed. Without a majority of the new voters, nothing can
+    be committed any more, not even a change that takes it back.
+    """
+    voters = [member for member in members if member.voter]
+    is_same = {member.replica_id for member in voters} == set(state.cluster.voters())
+    if is_same or membership.is_under_way(state):
+        return ""
+    # A new leader counts all members as heard at its election, so `liveness` must agree.
+    working = _working(state, now_us).intersection(
+        liveness.alive([member.replica_id for member in voters], state.timing, now_us)
+    )
+    failed = [member.name for member in voters if member.replica_id not in working]
+    needed_count = majority(len(voters))
+    if not failed or len(working) >= needed_count:
+        return ""
+    return (
+        f"writes would stop. {needed_count} of the {len(voters)} voters after this change must "
+        f"work, but {' and '.join(failed)} {'does' if len(failed) == 1 else 'do'} not answer or "
+        "cannot store data. Repair or remove what has failed first; see `raftpi status`. --force "
+        "(in Python: force=True) makes the change anyway"
+    )
+
+
+def spare_count(state: ReplicaState, now_us: int) -> int:
+    """Return how many more voters may fail before this leader can no longer commit anything."""
+    working = _working(state, now_us)
     counts = [
         len(working.intersection(electorate)) - majority(len(electorate))
         for electorate in state.cluster.electorates()

@@ -400,9 +400,11 @@ class SimulatedNode:
             InputKind.REQUEST, lambda node, now_us: node.transfer(request, target_node_id, now_us)
         )
 
-    def change_members(self, request: object, verb: str, node_id: int) -> None:
-        """Handle a request to change the membership."""
-        change = MemberChange(verb=verb, node_id=node_id)
+    def change_members(
+        self, request: object, verb: str, node_id: int, *, force: bool = True
+    ) -> None:
+        """Handle a request to change the membership. Forced changes must be safe too."""
+        change = MemberChange(verb=verb, node_id=node_id, force=force)
         self._receive(
             InputKind.REQUEST, lambda node, now_us: node.change_members(request, change, now_us)
         )

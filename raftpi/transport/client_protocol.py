@@ -111,11 +111,16 @@ class IdentifyRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MembershipRequest:
-    """Change the membership; `verb` is add, learn, remove, promote or replace."""
+    """Change the membership; `verb` is add, learn, remove, promote or replace.
+
+    `force`: also if writes would stop. It is sent only if it is true. Older nodes ignore it, and
+    never refuse for this reason.
+    """
 
     request_id: int
     verb: str
     node_id: int
+    force: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -310,6 +315,8 @@ _REPLIES: dict[int, type] = {
     5: UnknownOutcomeReply,
 }
 COMMAND_CODE, QUERY_CODE, _SUCCESS_CODE = 2, 3, 2
+# Their last field was added later, so older clients do not send it.
+_ENDS_WITH_OPTIONAL_FLAG = frozenset({MembershipRequest})
 _CODES: dict[type, int] = {
     **{kind: code for code, kind in _REQUESTS.items()},
     **{kind: code for code, kind in _REPLIES.items()},
@@ -377,9 +384,10 @@ def unpack_reply(data: bytes) -> Reply:
 
 def _pack(value: Request | Reply) -> bytes:
     kind = type(value)
-    packed: bytes = msgpack.packb(
-        [VERSION, _CODES[kind], *[getattr(value, name) for name in _NAMES[kind]]]
-    )
+    values = [getattr(value, name) for name in _NAMES[kind]]
+    if kind in _ENDS_WITH_OPTIONAL_FLAG and not values[-1]:
+        values.pop()
+    packed: bytes = msgpack.packb([VERSION, _CODES[kind], *values])
     return packed
 
 
@@ -397,6 +405,9 @@ def _unpack(data: bytes, kinds: dict[int, type], what: str) -> Any:
         raise ProtocolError(f"unknown {what} code {items[1]!r}")
     names = _NAMES[kind]
     values = items[2:]
+    if kind in _ENDS_WITH_OPTIONAL_FLAG and len(values) >= len(names) - 1:
+        required, rest = values[: len(names) - 1], values[len(names) - 1 :]
+        values = (*required, bool(rest) and rest[0] is True)
     if len(values) < len(names):
         raise ProtocolError(f"a {kind.__name__} lacks {names[len(values)]}")
     for name, type_, value in zip(names, _TYPES[kind], values, strict=False):

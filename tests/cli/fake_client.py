@@ -174,10 +174,10 @@ class FakeClient:
     def survey(self) -> Sequence[NodeStatus | Offline]:
         return self.members
 
-    def status(self) -> Sequence[NodeStatus]:
+    def status(self, timeout_s: float | None = None) -> Sequence[NodeStatus]:
         return [member for member in self.members if isinstance(member, NodeStatus)]
 
-    def transfer(self, node: str | None) -> None:
+    def transfer(self, node: str | None, timeout_s: float | None = None) -> None:
         self._fail()
         if self.after_transfer:
             self.members = list(self.after_transfer)

@@ -49,6 +49,22 @@ def test_a_transfer_without_a_new_leader_ends_with_3(
     assert "the transfer has started" in err
 
 
+@pytest.mark.parametrize("words", ["member add pi4", "member remove pi2 --force", "transfer pi2"])
+def test_the_timeout_limits_the_wait_and_each_request(
+    words: str, client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = []
+    for name in ("change_members", "transfer"):
+        monkeypatch.setattr(client, name, lambda *_, **named: asked.append(named), raising=False)
+    client.members = []  # nobody answers, which does not mean that pi2 is gone
+    code, out, err = run(*words.split(), "--timeout", "0.1")
+    assert (code, out) == (3, "")
+    assert "after 0.1 s" in err
+    [options] = asked
+    assert options["timeout_s"] <= 0.1
+    assert options.get("force", False) == ("--force" in words)
+
+
 class Flashing:
     """A client that records the requests."""
 

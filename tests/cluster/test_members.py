@@ -142,3 +142,16 @@ def test_the_log_stays_short_and_a_slow_node_gets_a_snapshot(
     for node in cluster.nodes:
         log = cluster.log(node.id).read_text()
         assert "has a snapshot up to index" in log
+
+
+def test_a_removal_that_stops_writes_needs_force(
+    three: LocalCluster, capsys: pytest.CaptureFixture[str]
+) -> None:
+    leader, (healthy, dead) = followers(three)
+    three.kill(dead)
+    wait_until(lambda: getattr(status_of(three, leader), "spare_count", 1) == 0, "it is missed")
+    assert raftpi(three, "member", "remove", f"pi{healthy}") == Refused.exit_code
+    assert f"pi{dead} does not answer" in capsys.readouterr().err
+    assert raftpi(three, "put", "a", "1") == 0
+    assert raftpi(three, "member", "remove", f"pi{healthy}", "--force", "--timeout", "2") == 3
+    assert "not finished after 2 s" in capsys.readouterr().err

@@ -65,6 +65,12 @@ def add_member(commands: "Commands") -> None:
         verb = command(actions, name, meaning, example, "member", "change")
         verb.set_defaults(verb=name)
         verb.add_argument("node", metavar="NODE", help="id or name of the node")
+        if name in ("remove", "promote"):
+            verb.add_argument(
+                "--force",
+                action="store_true",
+                help="also if too few voters would work afterwards, so that writes stop",
+            )
         if name == "add":
             verb.add_argument(
                 "--learner",
