@@ -7,7 +7,7 @@ are inside functions where only some callers need them.
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from raftpi.endpoint import connect_endpoint
@@ -44,11 +44,13 @@ class ClusterEndpoints:
     """The nodes to connect to, and the file of the client key ("" for none).
 
     `complete` is true if these are all members, and false if the user named some endpoints.
+    `directory` is that of a cluster on this computer, else "".
     """
 
     nodes: tuple[NodeEndpoint, ...]
     complete: bool
     key: str = ""
+    directory: str = field(default="", compare=False)
 
     @property
     def endpoints(self) -> tuple[str, ...]:
@@ -136,7 +138,8 @@ def from_directory(directory: str) -> ClusterEndpoints:
             for node in document["nodes"]
         )
 
-    return ClusterEndpoints(nodes=read_cluster_file(Path(directory), nodes_in), complete=True)
+    nodes = read_cluster_file(Path(directory), nodes_in)
+    return ClusterEndpoints(nodes=nodes, complete=True, directory=str(directory))
 
 
 def read_cluster_file(directory: "Path", parse: Callable[[Any], T]) -> T:

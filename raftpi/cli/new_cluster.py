@@ -85,4 +85,8 @@ def start_and_print(
             print_line(f"then switch on {node.name}, and run there: {target.join_command(node.id)}")
     if len(target.cluster.nodes) > 2:
         print_line("do this for one board after the other")
+    if len(target.cluster.nodes) > 1:
+        print_line(
+            "do not restore or recover on the other boards: each would be a separate cluster"
+        )
     return 0

@@ -31,6 +31,7 @@ from raftpi.recovery.recover import (
     survey_directories,
     voters_of,
 )
+from raftpi.recovery.second_cluster import check_no_new_cluster
 from raftpi.status import NodeStatus
 from raftpi.storage.directory import PREPARED, DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk, lock_holder
@@ -77,6 +78,10 @@ def recover(arguments: "Namespace") -> int:
     statuses = _ask(cluster)
     if arguments.new_cluster:
         assert target is not None
+        named = {Path(path).resolve() for path in paths}
+        unread = [path for path in target.other_data if Path(path).resolve() not in named]
+        override = "name its data directory in this command too"
+        check_no_new_cluster(RealDisk(), target, unread, (), override=override)
         return _make(arguments, target, survey, statuses)
     if target is None and cluster is not None:
         target = find_target(arguments, survey.best.identity.node_id)

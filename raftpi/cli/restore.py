@@ -17,6 +17,7 @@ from raftpi.raft.configuration import Configuration
 from raftpi.recovery.backup_file import BackupHeader, KeyFile
 from raftpi.recovery.bounds import bounds_in, highest
 from raftpi.recovery.restore import check_stopped, restore_backup
+from raftpi.recovery.second_cluster import check_no_new_cluster
 from raftpi.status import NodeStatus
 from raftpi.storage.real_disk import RealDisk
 
@@ -51,7 +52,9 @@ def _restore_all(arguments: "Namespace", source: KeyFile, header: BackupHeader) 
     target = find_target(arguments, arguments.node_id)
     bounds = given_bounds(arguments)
     if not arguments.force:
-        check_stopped(target, _running(target))
+        running = _running(target)
+        check_no_new_cluster(RealDisk(), target, target.other_data, running, override="add --force")
+        check_stopped(target, running)
     config = load_config(target.config)
     settings = Configuration(
         cluster_id=0,

@@ -32,6 +32,7 @@ from raftpi.json_documents import (
     status_document,
     wear_document,
 )
+from raftpi.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.status import (
     NEARLY_FULL_PERCENT,
     WRITE_BOUNDS_US,
@@ -89,6 +90,8 @@ def _show(
         document: dict[str, object] = {"nodes": shown.nodes()}
         if not view.answered:
             document |= {"error": "unavailable", "message": notes[-1]}
+        elif view.split:
+            document |= {"error": "several_clusters", "message": view.split}
         print_json(document)
     else:
         # Programs read the output of a pipe, so that always has all columns.
@@ -141,6 +144,11 @@ class StatusView:
         self._members = _all_members(statuses, [*cluster.nodes, *silent])
         self.leader = newest_leader(statuses)
         self._highest_index = max((status.last_index for status in statuses), default=0)
+        clusters = clusters_of(NodeInCluster(one.id, one.name, one.cluster_id) for one in statuses)
+        # What to do if the nodes belong to different clusters, else "".
+        self.split = ""
+        if len(clusters) > 1:
+            self.split = f"{split_problem(clusters)} {split_remedy(clusters, cluster.directory)}"
 
     @property
     def answered(self) -> bool:
@@ -159,6 +167,7 @@ class StatusView:
             for status in self._online.values()
             if status.needs_person
         ]
+        notes += filter(None, [self.split])
         notes += [
             f"{status.name} has injected faults: {status.mischief}"
             for status in self._online.values()

@@ -22,6 +22,7 @@ from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.disk_queue import Completion, DiskQueue
 from raftpi.daemon.fault_injection import FaultInjector
 from raftpi.daemon.measurements import WearMeter
+from raftpi.daemon.other_clusters import OtherClusters
 from raftpi.errors import DirectoryRefused, ProtocolError
 from raftpi.node import Node, NodeEvent, NodeOutput, NodeResults, PeerMessage
 from raftpi.node.interfaces import NO_OUTPUT
@@ -31,7 +32,14 @@ from raftpi.raft.messages import Hello
 from raftpi.request_handler import ReplySocket
 from raftpi.status import Condition, NodeStatus, pack_status
 from raftpi.systemd import Journal, SystemdNotifier, status_line
-from raftpi.transport.peer_protocol import UNKNOWN_SENDER, FramePacker, PeerFrame, unpack_frame
+from raftpi.transport.peer_protocol import (
+    UNKNOWN_SENDER,
+    ClusterNotice,
+    FramePacker,
+    PeerFrame,
+    pack_frame,
+    unpack_frame,
+)
 
 if TYPE_CHECKING:
     from raftpi.transport.client_socket import ClientFrame
@@ -112,6 +120,7 @@ class Loop:
             identify_timer=self._identify_timer,
             status=self.status,
         )
+        self._other_clusters = OtherClusters(config.node.id)
         self._packer = FramePacker()
         # Messages with entries or snapshots that are not sent yet.
         self._bulk_sends: deque[PeerMessage] = deque()
@@ -167,6 +176,7 @@ class Loop:
         backup_us_ago, backup_count = self.backups(now_us)
         return replace(
             status,
+            needs_person=status.needs_person or self._other_clusters.needed_action,
             version=__version__,
             pid=os.getpid(),
             uptime_us=now_us - self._started_us,
@@ -210,6 +220,7 @@ class Loop:
         if self.lost:
             for node_id in self.lost:
                 self._node.connection_lost(node_id, now_us)
+                self._other_clusters.connection_lost(node_id)
             self.lost.clear()
         if self.requests:
             for client_socket, frames in self.requests:
@@ -236,6 +247,9 @@ class Loop:
         except ProtocolError:
             self._malformed_count += 1
             return
+        if isinstance(frame.message, ClusterNotice):
+            self._receive_notice(frame.message, peer_frame.node_id, now_us)
+            return
         # The connection's key must belong to the node that the message claims to come from.
         if (
             peer_frame.node_id != UNKNOWN_SENDER
@@ -249,6 +263,12 @@ class Loop:
             if not self._faults.accepts(sender, now_us):
                 return
         self._node.receive(frame.cluster_id, frame.message, now_us)
+
+    def _receive_notice(self, notice: ClusterNotice, key_owner: int, now_us: int) -> None:
+        if key_owner not in (UNKNOWN_SENDER, notice.node_id):
+            self._impostor_count += 1
+        elif self._config.member(notice.node_id) is not None:
+            self._other_clusters.received(notice, now_us)
 
     def _sender_of(self, message: object) -> int:
         """Return the node that a message claims to come from, or 0 if it is unknown."""
@@ -305,10 +325,24 @@ class Loop:
         """Run periodic work, such as watchdog pings and the counters of written bytes."""
         self._notifier.ping_if_due(now_us)
         self._wear.note(now_us)
+        self._look_for_other_clusters(now_us)
         self._journal.write_counts()
         ping_us = self._notifier.next_deadline_us()
         due_us = now_us + MAX_WAIT_US
         self._periodic_due_us = due_us if ping_us is None else min(due_us, ping_us)
+
+    def _look_for_other_clusters(self, now_us: int) -> None:
+        configuration, others = self._node.configuration, self._other_clusters
+        if configuration is None:
+            return
+        names = {member.id: member.name for member in self._config.members}
+        for node_id in others.receivers(configuration, names, now_us):
+            notice = ClusterNotice(node_id=self._node.node_id, cluster_id=configuration.cluster_id)
+            self._peers.send(node_id, pack_frame(0, notice), False)
+        action_before = others.needed_action
+        self._unlogged_events += others.check(configuration, names, now_us)
+        if others.needed_action != action_before:
+            self._announcer.announce_again()
 
     def _timeout_ms(self, now_us: int) -> int:
         """Return the time until the next deadline, rounded up to milliseconds."""
@@ -370,6 +404,10 @@ class StatusAnnouncer:
         self._status = status
         self._publisher = PublishSchedule()
         self._last_headline: tuple[object, ...] = ()
+
+    def announce_again(self) -> None:
+        """Let the next `update` tell systemd the status, although the node has not changed."""
+        self._last_headline = ()
 
     def update(self, now_us: int) -> None:
         """Publish what is new. Subscribers, such as LEDs and dashboards, also get it regularly."""

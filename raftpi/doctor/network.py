@@ -21,6 +21,7 @@ from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, 
 from raftpi.doctor.software import board_client_key
 from raftpi.endpoint import name_in, parse_endpoint
 from raftpi.errors import RaftpiError
+from raftpi.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.status import NodeStatus
 
 # --- connections to the other members -------------------------------------------------------
@@ -307,7 +308,7 @@ def ask_members(config: Config, config_path: Path, board: HostSystem) -> Cluster
 
 
 def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
-    """Evaluate whether all members answer, have a leader and run the same version."""
+    """Evaluate whether all members answer, are one cluster with a leader, and have one version."""
     if survey.error and not survey.may_ask_all:
         return unknown(CLUSTER_NAME, survey.error, "run this with sudo")
     if survey.error or not survey.statuses:
@@ -316,6 +317,9 @@ def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
     if own is None:
         text = f"the daemon of this board ({config.me.name}) does not answer"
         return problem(CLUSTER_NAME, text, DAEMON_REMEDY)
+    clusters = clusters_of(NodeInCluster(s.id, s.name, s.cluster_id) for s in survey.statuses)
+    if len(clusters) > 1:
+        return problem(CLUSTER_NAME, split_problem(clusters), split_remedy(clusters))
     tasks = [
         f"{s.name} needs manual action: {s.needs_person}" for s in survey.statuses if s.needs_person
     ]

@@ -52,7 +52,21 @@ VERSION = 1
 # The sender of a frame in a cluster without keys.
 UNKNOWN_SENDER = 0
 
-_MESSAGES: dict[int, type[NodeMessage]] = {
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterNotice:
+    """Tells a node outside the sender's cluster which one that is (daemon/other_clusters.py).
+
+    Its frame has the cluster id 0.
+    """
+
+    node_id: int
+    cluster_id: int
+
+
+FrameMessage = NodeMessage | ClusterNotice
+
+_MESSAGES: dict[int, type[FrameMessage]] = {
     1: RequestPreVote,
     2: RequestPreVoteResponse,
     3: RequestVote,
@@ -68,6 +82,7 @@ _MESSAGES: dict[int, type[NodeMessage]] = {
     13: RequestReadIndex,
     14: RequestReadIndexResponse,
     15: MemberReport,  # unknown to the first release, which counts and drops it
+    16: ClusterNotice,  # older releases count and drop it
 }
 # For each type of a field, the types that msgpack may return for it.
 _PACKED_TYPES: dict[object, tuple[type, ...]] = {
@@ -96,7 +111,7 @@ class Frame:
     """A message and the id of the cluster that its sender belongs to, 0 if it has none yet."""
 
     cluster_id: int
-    message: NodeMessage
+    message: FrameMessage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,7 +122,7 @@ class PeerFrame:
     data: bytes
 
 
-def pack_frame(cluster_id: int, message: NodeMessage) -> bytes:
+def pack_frame(cluster_id: int, message: FrameMessage) -> bytes:
     """Return the bytes of a frame. Raises OverflowError for a number of more than 64 bits."""
     layout = _LAYOUTS[type(message)]
     values = layout.values_of(message)
@@ -211,7 +226,7 @@ class _Layout(NamedTuple):
     numbers_of: Callable[[list[Any]], tuple[int, ...]]
 
 
-def _layout(code: int, kind: type[NodeMessage]) -> _Layout:
+def _layout(code: int, kind: type[FrameMessage]) -> _Layout:
     names = tuple(field.name for field in fields(kind))
     types = [_PACKED_TYPES[field.type] for field in fields(kind)]
     numbers = [place for place, allowed in enumerate(types) if allowed == (int,)]
@@ -223,7 +238,7 @@ def _layout(code: int, kind: type[NodeMessage]) -> _Layout:
 _LAYOUTS = {kind: _layout(code, kind) for code, kind in _MESSAGES.items()}
 
 
-def _message(kind: type[NodeMessage], values: list[Any]) -> NodeMessage:
+def _message(kind: type[FrameMessage], values: list[Any]) -> FrameMessage:
     layout = _LAYOUTS[kind]
     if tuple(map(type, values)) not in layout.types or min(layout.numbers_of(values)) < 0:
         # The values themselves may be megabytes long.

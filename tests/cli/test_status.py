@@ -27,6 +27,19 @@ def test_all_members_are_shown_and_a_leader_means_exit_code_0(client: FakeClient
     ]
 
 
+def test_nodes_of_different_clusters_are_reported(client: FakeClient, run: Run) -> None:
+    stray, new = replace(LEADER, cluster_id=8), status_of(4, cluster_id=0, condition="founding")
+    client.members = [stray, status_of(2, "leader", 2), status_of(3, leader=2), new]
+    _, out, err = run("status", "--json")
+    document = json.loads(out)
+    assert document["error"] == "several_clusters"
+    assert document["message"] in err
+    assert "2 separate clusters (pi2 and pi3; pi1)" in err
+    assert "keep that of pi2 and pi3, run `sudo systemctl stop raftpi` on pi1;" in err
+    client.members = [LEADER, FOLLOWER, new]
+    assert "error" not in json.loads(run("status", "--json")[1])
+
+
 def test_the_json_is_a_list_of_nodes(client: FakeClient, run: Run) -> None:
     client.members = [LEADER, FOLLOWER, SILENT]
     code, out, _ = run("status", "--json")

@@ -318,6 +318,13 @@ def test_a_cluster_that_does_not_work_is_a_problem(
     assert told in finding.text
 
 
+def test_members_of_different_clusters_are_a_problem(tmp_path: Path) -> None:
+    result = cluster_result(tmp_path, status(1), status(2), status(3, cluster_id=2))
+    assert result.severity is Severity.PROBLEM
+    assert "2 separate clusters (pi1 and pi2; pi3)" in result.text
+    assert "`sudo systemctl stop raftpi` on pi3" in result.remedy
+
+
 def test_another_version_on_a_member_gets_advice(tmp_path: Path) -> None:
     finding = cluster_result(tmp_path, status(1), status(2, version="9.9"), status(3))
     assert finding.severity is Severity.ADVICE

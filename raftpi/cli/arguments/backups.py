@@ -73,7 +73,9 @@ def add_restore(commands: "Commands") -> None:
     add_bounds(restore)
     restore.add_argument("--start", action="store_true", help="also start the daemon")
     restore.add_argument(
-        "--force", action="store_true", help="make a new cluster even if other boards still run"
+        "--force",
+        action="store_true",
+        help="make a new cluster even if other boards still run, or have made one",
     )
 
 
