@@ -43,6 +43,7 @@ def backup(arguments: "Namespace") -> int:
         with KeySpool(spool_directory()) as keys:
             header = _read_all(arguments, keys)
             count = write_backup(sys.stdout.buffer, header, keys)
+        sys.stdout.buffer.flush()  # after `ssh -t`, the note is in the same file
         print_note(f"{counted_keys(count)} of revision {header.revision} written")
         return 0
     path = Path(target).resolve()

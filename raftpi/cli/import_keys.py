@@ -2,12 +2,12 @@
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, cast
 
 from raftpi.cli.backup import STANDARD, read_lasting, statuses_with_data
 from raftpi.cli.connection import connect
@@ -33,40 +33,65 @@ NEVER = 1 << 62
 @repeatable()
 def import_keys(arguments: "Namespace") -> int:
     """Write the keys of a file that the cluster does not have yet, or with another value."""
-    with open_keys(arguments.file) as source:
+    if arguments.object and arguments.skip_damaged:
+        raise UsageError(
+            "--skip-damaged needs a line for each key, so it cannot be used with --object"
+        )
+    with open_keys(
+        arguments.file, skips_damage=arguments.skip_damaged, is_object=arguments.object
+    ) as source:
         return write_differences(arguments, source, (b"",))
 
 
 @contextmanager
-def open_keys(name: str) -> Iterator[KeyFile]:
-    """Open a file with keys, or standard input."""
-    if name != STANDARD:
-        with Path(name).open("rb") as file:
-            yield from _seekable(file, name)
-    elif sys.stdin is None:
-        raise UsageError("the keys are read from standard input, but that is closed")
-    else:
-        if sys.stdin.isatty():
-            print_note("reads keys from standard input, until Ctrl-D")
-        yield from _seekable(sys.stdin.buffer, "standard input")
+def open_keys(
+    name: str, *, skips_damage: bool = False, is_object: bool = False
+) -> Iterator[KeyFile]:
+    """Open a file with keys, or standard input, and say what is skipped. See `KeyFile`."""
+    with ExitStack() as stack:
+        file: IO[bytes]
+        if name != STANDARD:
+            file = stack.enter_context(Path(name).open("rb"))
+        elif sys.stdin is None:
+            raise UsageError("the keys are read from standard input, but that is closed")
+        else:
+            if sys.stdin.isatty():
+                print_note("reads keys from standard input, until Ctrl-D")
+            file, name = sys.stdin.buffer, "standard input"
+        if not file.seekable():
+            copy = stack.enter_context(TemporaryFile(dir=spool_directory()))
+            file = cast(IO[bytes], _SeekablePipe(file, copy))
+        try:
+            source = KeyFile(file, name, skips_damage=skips_damage, is_object=is_object)
+        except Refused as damage:
+            way_out = "" if skips_damage else ", or read what is left with --skip-damaged"
+            raise Refused(
+                f"{damage}. Nothing was changed. Use another copy of the backup{way_out}"
+            ) from damage
+        for note in source.damage:
+            print_note(note)
+        yield source
 
 
-def _seekable(file: IO[bytes], name: str) -> Iterator[KeyFile]:
-    if file.seekable():
-        yield _checked(file, name)
-        return
-    import shutil
+class _SeekablePipe:
+    """Keeps what was read from a pipe in a file. Wrong input is refused before all is copied."""
 
-    with TemporaryFile(dir=spool_directory()) as copy:
-        shutil.copyfileobj(file, copy)
-        yield _checked(copy, name)
+    def __init__(self, pipe: IO[bytes], copy: IO[bytes]) -> None:
+        self._pipe, self._copy = pipe, copy
+        self._has_ended = False
 
+    def seek(self, offset: int) -> None:
+        """Go back to a place that was read."""
+        self._copy.seek(offset)
 
-def _checked(file: IO[bytes], name: str) -> KeyFile:
-    try:
-        return KeyFile(file, name)
-    except Refused as damage:
-        raise Refused(f"{damage}. Nothing was changed. Use another copy of the backup") from damage
+    def read(self, size_bytes: int) -> bytes:
+        data = self._copy.read(size_bytes)
+        if len(data) < size_bytes and not self._has_ended:
+            more = self._pipe.read(size_bytes - len(data))
+            self._copy.write(more)
+            data += more
+            self._has_ended = len(data) < size_bytes
+        return data
 
 
 def write_differences(
@@ -81,6 +106,8 @@ def write_differences(
     All keys of the file are checked before. `deletes_others`: delete the keys that are not in it.
     """
     wanted = _WantedKeys(source, prefixes)
+    for note in source.notes:
+        print_note(note)
     with connect(arguments) as client:
         if wanted.digests or deletes_others:
             names = prefixes if deletes_others else wanted.digests
@@ -107,7 +134,8 @@ def write_differences(
             raise
     if arguments.json:
         same_count = len(wanted.digests) - len(written)
-        print_json({"written": len(written), "deleted": len(deleted), "unchanged": same_count})
+        counts = {"written": len(written), "deleted": len(deleted), "unchanged": same_count}
+        print_json({**counts, "damage": source.damage} if source.damage else counts)
     else:
         text = f"{counted_keys(len(written))} written" + (
             f", {len(deleted)} deleted" if deleted else ""

@@ -14,12 +14,13 @@ from raftpi.cli.output import (
     print_raw,
     shown,
 )
-from raftpi.errors import RaftpiError, UsageError
+from raftpi.errors import RaftpiError, Refused, UsageError
 from raftpi.json_documents import entry_document, json_text
 
 if TYPE_CHECKING:
     from argparse import Namespace
     from collections.abc import Iterable
+    from typing import IO
 
     from raftpi.client import Client, Committed, Entry
     from raftpi.command import Item, Operation, Put
@@ -230,18 +231,11 @@ def cas(arguments: "Namespace") -> int:
 
 def txn(arguments: "Namespace") -> int:
     """Run the transaction that standard input has as JSON."""
-    import json
-
     from raftpi.coordination import Changed, ConditionFailed
     from raftpi.json_documents import parse_transaction
+    from raftpi.json_input import read_object
 
-    try:
-        document = json.loads(_value("-"))
-    except (ValueError, RecursionError) as error:
-        raise UsageError(f"standard input is not JSON: {error}") from error
-    if not isinstance(document, dict):
-        raise UsageError("standard input is not a JSON object (see: raftpi txn --help)")
-    command = parse_transaction(document)
+    command = parse_transaction(read_object(_standard_input(), "standard input"))
     with connect(arguments) as client:
         result = client.submit_command(command)
     if isinstance(result, Changed):
@@ -306,6 +300,18 @@ def _key(text: str) -> bytes:
 def _value(text: str) -> bytes:
     if text != "-":
         return os.fsencode(text)
+    from raftpi.json_input import MAX_VALUE_BYTES
+
+    value = _standard_input().read(MAX_VALUE_BYTES + 1)
+    if len(value) > MAX_VALUE_BYTES:
+        raise Refused(
+            f"the value has more than {MAX_VALUE_BYTES} bytes, which no cluster allows "
+            "(cluster.value_bytes)"
+        )
+    return value
+
+
+def _standard_input() -> "IO[bytes]":
     if sys.stdin is None:
         raise UsageError("the value - is read from standard input, but that is closed")
-    return sys.stdin.buffer.read()
+    return sys.stdin.buffer

@@ -28,7 +28,11 @@ if TYPE_CHECKING:
 @repeatable()
 def restore(arguments: "Namespace") -> int:
     """Make a new cluster from a backup, or write some of its keys into the running cluster."""
-    with open_keys(arguments.file) as source:
+    if arguments.skip_damaged and arguments.delete:
+        raise UsageError(
+            "--delete cannot be used with --skip-damaged: it would delete skipped keys"
+        )
+    with open_keys(arguments.file, skips_damage=arguments.skip_damaged) as source:
         if source.is_empty:
             raise UsageError(f"{arguments.file} is empty: use another copy of the backup")
         if source.header is None:

@@ -1,31 +1,40 @@
-"""Backup files, and what `raftpi export` writes and people save: keys as lines of JSON.
+"""Writes backups and exports, and reads files with keys.
 
 A backup has a header line, a line for each key, and a last line with their number and a checksum of
-all lines before it (docs/FORMAT.md, "Backups"). `KeyFile` reads it, and also lines without header
-and checksum, and a list as `raftpi list --json` prints it. It may be compressed with gzip.
+all lines before it (docs/FORMAT.md, "Backups"). It is ASCII, which no code page changes. `KeyFile`
+reads it, and the other formats of `key_documents.py`. All may be compressed with gzip.
 """
 
 import json
 import zlib
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from gzip import GzipFile
 from hashlib import sha256
-from io import TextIOWrapper
+from itertools import islice
 from typing import IO, Any, cast
 
 from raftpi.command import Item
 from raftpi.errors import NewerVersion, Refused, UsageError
-from raftpi.json_documents import check_fields, entry_document, parse_data
+from raftpi.json_documents import entry_document
+from raftpi.json_input import CHUNK_BYTES, JsonReader, decoded, encoding_of
+from raftpi.recovery.key_documents import KeyDocuments, item_of, original_letters
+from raftpi.recovery.salvage import Salvage
 
 FORMAT = "raftpi backup"
 VERSION = 1
 # The usual level 6 takes twice the time on a small board, and saves a few percent.
 COMPRESSION = 3
 GZIP_MAGIC = b"\x1f\x8b"
-READ_BYTES = 1024 * 1024
+# More than the last line of a backup has.
+END_BYTES = 256
+# Less than a sector, so that damage behind the first line does not hide it.
+FIRST_BYTES = 256
 
-_encode = json.JSONEncoder(ensure_ascii=False).encode
+_encode = json.JSONEncoder().encode
+# As older releases wrote it.
+_encode_unescaped = json.JSONEncoder(ensure_ascii=False).encode
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +55,7 @@ class BackupHeader:
 
 
 def entry_line(item: Item, *, is_stale: bool = False) -> bytes:
-    """Return the line of a key, as UTF-8. `is_stale`: there may be a newer value."""
+    """Return the line of a key. `is_stale`: there may be a newer value."""
     document = entry_document(item.key, item.value, item.revision)
     return _line({**document, "stale": True} if is_stale else document)
 
@@ -90,44 +99,85 @@ class KeyFile:
     """The keys in a file. `header` is None if it is no backup.
 
     A backup is checked completely when this object is made, and its keys are then read again. So it
-    is refused before anything is changed. `count` is the number of its keys. `place` says where in
-    another file the last key was. `is_empty`: there is not a single line.
+    is refused before anything is changed. `count` is the number of its keys. `is_empty`: there is
+    not a single byte. `damage` says what is wrong with a file of which parts are skipped, and what
+    is skipped; it is empty otherwise.
     """
 
-    def __init__(self, file: IO[bytes], name: str) -> None:
+    def __init__(
+        self, file: IO[bytes], name: str, *, skips_damage: bool = False, is_object: bool = False
+    ) -> None:
         """Read the beginning of a file that allows `seek`, and of a backup everything.
 
-        `name` is that of the file, for messages. Raises Refused if it is damaged, NewerVersion, and
-        UsageError if there is neither a backup nor JSON in it.
+        `name` is that of the file, for messages. `is_object`: it is a plain JSON object with a
+        field for each key. Raises NewerVersion, and Refused if it is damaged; with `skips_damage`
+        only if no key is left.
         """
-        self._name = name
-        file.seek(0)
-        is_compressed = file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
-        file.seek(0)
-        self._file = cast(IO[bytes], GzipFile(fileobj=file)) if is_compressed else file
+        self._file, self._name, self._is_object = file, name, is_object
         self.header: BackupHeader | None = None
-        self.is_empty = False
         self.count = 0
-        self.place = ""
+        self.damage: list[str] = []
+        self._pass = KeyDocuments(JsonReader((), name))
+        self.is_empty = self._is_compressed = False
         try:
-            first = self._file.readline()
-            self.is_empty = not first
-            document = _parsed(first)
-            if isinstance(document, dict) and document.get("format") == FORMAT:
-                self.header = self._header(document)
-                self.count = self._check(first)
-        except (EOFError, OSError, zlib.error) as error:
-            raise self._damaged(error) from error
+            start = next(self._chunks(), b"")
+            self.is_empty, self._is_compressed = not start, start.startswith(GZIP_MAGIC)
+            self._check()
+            if skips_damage and self.header is None:
+                self.count = sum(1 for _ in self.items())
+        except (Refused, UsageError) as error:
+            if not skips_damage:
+                raise
+            self._survey(str(error))
+
+    @property
+    def notes(self) -> list[str]:
+        """What the user should know of the file, after `items` has reached its end."""
+        return self._pass.notes
 
     def items(self) -> Iterator[Item]:
         """Yield all keys. Raises UsageError, with its place, for the first one that is none."""
-        self._file.seek(0)
+        if self.damage:
+            return self._salvage().items()
+        keys = self._read()
+        if self.header is not None:
+            return map(item_of, islice(keys.documents(), 1, self.count + 1))
+        return keys.object_items() if self._is_object else keys.items()
+
+    def mistake(self, reason: str) -> UsageError:
+        """Return the error for the key that was read last."""
+        return self._pass.mistake(reason)
+
+    def _chunks(self) -> Iterator[bytes]:
+        """Yield the content from its beginning. Raises Refused."""
         try:
-            yield from self._lines_of_backup() if self.header is not None else self._others()
+            self._file.seek(0)
+            file = GzipFile(fileobj=self._file, mode="rb") if self._is_compressed else self._file
+            size_bytes = FIRST_BYTES
+            while chunk := file.read(size_bytes):
+                yield chunk
+                size_bytes = min(2 * size_bytes, CHUNK_BYTES)
         except (EOFError, OSError, zlib.error) as error:
             raise self._damaged(error) from error
 
+    def _read(self) -> KeyDocuments:
+        """Begin another pass over the file."""
+        is_wide = not encoding_of(next(self._chunks(), b"")).startswith("utf-8")
+        reader = JsonReader(decoded(self._chunks()), self._name)
+        self._pass = KeyDocuments(reader, is_from_windows=is_wide)
+        return self._pass
+
     # --- backups ----------------------------------------------------------------------------
+
+    def _check(self) -> None:
+        """Find out whether this is a backup, and if so, check it."""
+        first = None
+        with suppress(UsageError):  # `items` reports it
+            first = None if self._is_object else next(self._read().documents(), None)
+        if isinstance(first, dict) and first.get("format") == FORMAT:
+            self.header = self._header(first)
+            count = self._count_if_unchanged()
+            self.count = self._count_by_content() if count is None else count
 
     def _header(self, document: dict[str, Any]) -> BackupHeader:
         version = document.get("version")
@@ -147,126 +197,74 @@ class KeyFile:
         except (KeyError, TypeError, ValueError) as error:
             raise self._damaged(f"its first line is wrong: {error}") from error
 
-    def _check(self, first: bytes) -> int:
-        """Read the rest of the file, and return the number of keys that it states."""
-        digest = sha256()
-        count, last = -1, first
-        while line := self._file.readline():
-            digest.update(last)
-            count, last = count + 1, line
-        end = _parsed(last)
-        if not isinstance(end, dict) or "sha256" not in end:
-            raise self._damaged(f"its last line is missing, after {max(count, 0)} keys")
-        if end != {"keys": count, "sha256": digest.hexdigest()}:
-            raise self._damaged("the checksum in its last line is that of other content")
-        return count
+    def _count_if_unchanged(self) -> int | None:
+        """Return the number of keys if each byte is as it was written. This is fast."""
+        digest, count, tail = sha256(), -2, b""
+        for chunk in self._chunks():
+            count += chunk.count(b"\n")
+            tail += chunk
+            digest.update(tail[:-END_BYTES])
+            tail = tail[-END_BYTES:]
+        end = tail.rfind(b"\n", 0, -1) + 1
+        digest.update(tail[:end])
+        return count if tail[end:] == _line({"keys": count, "sha256": digest.hexdigest()}) else None
 
-    def _lines_of_backup(self) -> Iterator[Item]:
-        next(self._file)
-        for _ in range(self.count):
-            yield _item(_parsed(next(self._file)))
+    def _count_by_content(self) -> int:
+        """Return the number of keys if the checksum is that of the lines, written once more.
+
+        So the encoding, line breaks, white space and messages between the lines do not matter.
+        """
+        escaped, unescaped = sha256(), sha256()
+        count, end, changed = -1, None, ""
+        try:
+            for document in self._read().documents():
+                if end is not None:
+                    raise self._damaged(f"more follows after its last line, in {self._pass.place}")
+                if isinstance(document, dict) and "sha256" in document:
+                    end = document
+                    continue
+                count += 1
+                text = _encode_unescaped(document)
+                escaped.update(_line(document))
+                unescaped.update(text.encode(errors="surrogatepass") + b"\n")
+                if not changed and ("\udcff" in text or original_letters(text)):
+                    changed = self._pass.place
+        except UsageError as error:
+            place = str(error).removeprefix(f"{self._name}, ")
+            raise self._damaged(f"{place}") from error
+        if end is None:
+            raise self._damaged(f"its last line is missing, after {count} keys")
+        if all(end != {"keys": count, "sha256": one.hexdigest()} for one in (escaped, unescaped)):
+            cause = f"; a code page seems to have changed letters, first in {changed}"
+            reason = "the checksum in its last line is that of other content"
+            raise self._damaged(reason + (cause if changed else ""))
+        return count
 
     def _damaged(self, reason: object) -> Refused:
         return Refused(f"{self._name} is damaged: {reason}")
 
-    # --- other files ------------------------------------------------------------------------
+    # --- damaged files ----------------------------------------------------------------------
 
-    def _others(self) -> Iterator[Item]:
-        """Yield the keys of lines, or of one JSON document for all."""
-        encoding = json.detect_encoding(self._file.read(4))
-        self._file.seek(0)
-        # Bytes that are no text become characters that no key may have, so they are found below.
-        text = TextIOWrapper(self._file, encoding, "surrogateescape")
-        try:
-            if self._has_lines(text):
-                for number, line in enumerate(text, start=1):
-                    self.place = f"line {number}"
-                    if line.strip():
-                        yield self._parse(line)
-            else:
-                yield from self._list(text.read())
-        except UnicodeError as error:
-            raise UsageError(f"{self._name} is no text: {error}") from error
-        finally:
-            text.detach()
+    def _salvage(self) -> Salvage:
+        revision = None if self.header is None else self.header.revision
+        return Salvage(self._file, is_compressed=self._is_compressed, revision=revision)
 
-    def _has_lines(self, text: TextIOWrapper) -> bool:
-        """Return whether the first line is a JSON object of its own, and no list of keys."""
-        first = next((line for line in text if line.strip()), "")
-        text.seek(0)
-        document = _parsed(first)
-        return not first or (isinstance(document, dict) and "entries" not in document)
-
-    def _parse(self, line: str) -> Item:
-        return self._item(self._document(line))
-
-    def _document(self, text: str, *, is_whole_file: bool = False) -> object:
-        try:
-            return json.loads(text)
-        except json.JSONDecodeError as error:
-            if is_whole_file:
-                self.place = f"line {error.lineno}"
-            raise self.mistake(f"no JSON: {error.msg}, at character {error.colno}") from error
-        except (ValueError, RecursionError) as error:
-            if is_whole_file:
-                self.place = "its JSON"
-            raise self.mistake("a number is too long, or it is nested too deeply") from error
-
-    def _list(self, text: str) -> Iterator[Item]:
-        document = self._document(text, is_whole_file=True)
-        if isinstance(document, dict):
-            if "error" in document:
-                raise UsageError(f"{self._name} is not complete: {document.get('message')}")
-            document = document.get("entries")
-        if not isinstance(document, list):
-            raise UsageError(f"{self._name} has no keys: write lines like {EXAMPLE}")
-        for number, entry in enumerate(document, start=1):
-            self.place = f"entry {number}"
-            yield self._item(entry)
-
-    def _item(self, document: object) -> Item:
-        try:
-            return _item(document)
-        except UsageError as error:
-            is_text = not isinstance(error.__cause__, UnicodeEncodeError)
-            other = "it is not in UTF-8: save the file with that encoding"
-            raise self.mistake(str(error) if is_text else other) from error
-
-    def mistake(self, reason: str) -> UsageError:
-        """Return the error for the key that was read last."""
-        return UsageError(f"{self._name}, {self.place}: {reason}")
-
-
-EXAMPLE = '{"key": "room/attic", "value": "21.5"}'
-
-
-def _parsed(line: str | bytes) -> object:
-    """Return the JSON in a line, or None if there is none."""
-    try:
-        return json.loads(line)
-    except (ValueError, RecursionError):
-        return None
+    def _survey(self, reason: str) -> None:
+        """Count the keys that are left, and note what is skipped. Raises Refused if none is."""
+        salvage = self._salvage()
+        self.count = sum(1 for _ in salvage.items())
+        if not self.count:
+            raise Refused(f"{reason}. No key can be read")
+        stated = "" if salvage.stated_count is None else f" of {salvage.stated_count}"
+        self.damage = [
+            reason,
+            *salvage.notes,
+            f"keys that can be read: {self.count}{stated}. No checksum confirms them, so check "
+            "the important ones",
+        ]
 
 
 def _whole(number: object) -> int:
     if type(number) is not int or number < 0:
         raise ValueError(f"{number!r} is no whole number from 0 on")
     return number
-
-
-def _item(document: object) -> Item:
-    """Return the key that a JSON object describes. Raises UsageError."""
-    if not isinstance(document, dict):
-        raise UsageError(f"it must be like {EXAMPLE}")
-    given = {name: value for name, value in document.items() if value is not None}
-    check_fields(given, "key", "key_base64", "value", "value_base64", "revision", "stale")
-    for name in ("key", "value"):
-        if not isinstance(given.get(name, given.get(f"{name}_base64")), str):
-            raise UsageError(f"it needs {name} as text, or {name}_base64")
-    key = parse_data(given, "key")
-    if not key:
-        raise UsageError("the key is empty")
-    revision = given.get("revision", 0)
-    return Item(
-        key=key, value=parse_data(given, "value"), revision=revision if type(revision) is int else 0
-    )

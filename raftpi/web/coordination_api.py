@@ -66,7 +66,7 @@ from raftpi.web.kv_api import (
 @calls_cluster
 async def transaction(request: Request) -> Response:
     """Run several operations if all conditions hold, or else none."""
-    command = parse_transaction(with_expiry(request, await json_object(request)))
+    command = parse_transaction(with_expiry(request, await json_object(request, needs_body=True)))
     result = await run_command(request, command)
     if isinstance(result, ConditionFailed):
         raise Problem(412, f"conditions[{result.position}] does not hold", "failed")
@@ -203,7 +203,8 @@ ENDPOINTS = (
         method="POST",
         path="/v1/transaction",
         handler=transaction,
-        summary="Run several operations at once if all conditions hold, or else none",
+        summary="Run several operations at once if all conditions hold, or else none. An empty body is "
+        "refused",
         parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
         response=CHANGED,

@@ -10,6 +10,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from io import BytesIO
 from typing import TypeVar
 from urllib.parse import unquote_to_bytes
 
@@ -21,6 +22,7 @@ from starlette.routing import Route
 from raftpi import __version__
 from raftpi.errors import RaftpiError, Timeout, Unavailable
 from raftpi.json_documents import MAX_REVISION
+from raftpi.json_input import read_object
 from raftpi.web.gateway import Gateway
 from raftpi.web.large_bodies import SMALL_BYTES, PacedResponse
 
@@ -121,22 +123,10 @@ async def body_of(request: Request) -> bytes:
     return b"".join([part async for part in request.stream() if part])
 
 
-async def json_object(request: Request) -> Mapping[str, object]:
-    """Return the JSON object in the body, or {} without a body. Raises Problem."""
+async def json_object(request: Request, *, needs_body: bool = False) -> Mapping[str, object]:
+    """Return the JSON object in the body, or {} if it may be missing and is. Raises UsageError."""
     body = await body_of(request)
-    try:
-        document = json.loads(body or b"{}", parse_float=_number)
-    except (ValueError, RecursionError):
-        document = None
-    if not isinstance(document, dict):
-        raise Problem(400, "the body must be a JSON object", "failed")
-    return document
-
-
-def _number(text: str) -> float:
-    """Return 2 for "2.0", because JSON does not distinguish them."""
-    number = float(text)
-    return int(number) if number.is_integer() else number
+    return read_object(BytesIO(body), "the body") if body or needs_body else {}
 
 
 def calls_cluster(handler: Handler) -> Handler:

@@ -328,3 +328,55 @@ def test_restore_refuses_what_may_be_a_mistake(client: Store, run: Run, tmp_path
         code, _, err = run("restore", *words)
         assert (code, problem in err) == (2, True)
     assert client.transactions == []
+
+
+def test_a_damaged_backup_is_read_only_with_the_flag(
+    client: Store, run: Run, tmp_path: Path
+) -> None:
+    path = tmp_path / "keys.jsonl"
+    run("backup", str(path))
+    path.write_bytes(path.read_bytes().replace(b"v6", b"\0\0"))
+    client.items.clear()
+    code, _, err = run("import", str(path))
+    assert (code, "--skip-damaged" in err, values(client)) == (1, True, {})
+    code, _, err = run("restore", str(path), "--prefix", "room/", "--skip-damaged", "--delete")
+    assert (code, "it would delete skipped keys" in err) == (2, True)
+    code, _, err = run("restore", str(path), "--prefix", "room/", "--skip-damaged")
+    assert (code, values(client)) == (0, {b"room/2": b"v7"})
+    assert "skips line 3, after the key 'a' and before the key 'room/2'" in err
+    document = json.loads(run("import", str(path), "--skip-damaged", "--json")[1])
+    assert (document["written"], "3 of 4" in document["damage"][-1]) == (2, True)
+
+
+def test_a_plain_object_is_imported_from_a_pipe(
+    client: Store, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reading, writing = os.pipe()
+    os.write(writing, json.dumps({f"k{number}": number for number in range(99)}).encode())
+    os.close(writing)
+    with os.fdopen(reading) as pipe:
+        monkeypatch.setattr(sys, "stdin", pipe)
+        assert run("import", "--object")[:2] == (0, "99 keys written\n")
+    assert values(client)[b"k98"] == b"98"
+
+
+class EndlessZeros(io.RawIOBase):
+    read_bytes = 0
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer) -> int:
+        self.read_bytes += len(buffer)
+        assert self.read_bytes < 20_000_000
+        buffer[:] = bytes(len(buffer))
+        return len(buffer)
+
+
+@pytest.mark.parametrize("words", ["import", "restore - --prefix a", "txn", "put a -"])
+def test_endless_input_is_refused(
+    words: str, client: Store, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(EndlessZeros())))
+    code, _, err = run(*words.split())
+    assert (code, err.count("\n")) == (1 if words == "put a -" else 2, 1)

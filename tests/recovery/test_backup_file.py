@@ -1,9 +1,12 @@
 """Backup files: what is written is read again, and damage is found before anything is used."""
 
+import errno
 import gzip
 import io
 import json
 from collections.abc import Callable
+from dataclasses import replace
+from hashlib import sha256
 
 import pytest
 
@@ -91,8 +94,9 @@ def test_every_damaged_byte_and_every_shortened_file_is_refused() -> None:
     ("change", "kind", "cause"),
     [
         (lambda data: data.replace(b'"version": 1', b'"version": 2'), NewerVersion, "newer"),
-        (lambda data: data[: data.rindex(b"{")], Refused, "last line is missing, after 2 keys"),
-        (lambda data: data[:-9], Refused, "last line is missing, after 3 keys"),
+        (lambda data: data[: data.rindex(b"{")], Refused, "last line is missing, after 3 keys"),
+        (lambda data: data[:-9], Refused, "damaged: line 5: no JSON: Unterminated string"),
+        (lambda data: data + data, Refused, "more follows after its last line, in line 6"),
         (lambda data: data.replace(b": 7}", b": 8}"), Refused, "checksum"),
         (lambda data: data.replace(b"57", b'"x"', 1), Refused, "first line is wrong"),
         (lambda data: gzip.compress(data)[:-20], Refused, "damaged"),
@@ -151,9 +155,190 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'[{"key": "a", "value": "1"}, 5]', "entry 2: it must be like"),
         (b'{"entries": [], "error": "unknown", "message": "no answer"}', "not complete: no answer"),
         (b"5", "has no keys"),
+        (b'{"key": "a", "value": "1", "value": "2"}', "line 1: the field 'value' is given twice"),
+        (b'{"entries": [],\n"entries": []}', "line 2: the field 'entries' is given twice"),
+        (b'{"room/attic": "21.5"}', "use `raftpi import --object`"),
+        (b'{"kvs": [{"key": "YQ==", "mod_revision": 4}]}', "without --keys-only"),
+        ('{"key": "k├╝che", "value": ""}'.encode("utf-16"), "code page has changed.*küche"),
     ],
 )
 def test_a_mistake_is_named_with_its_place(data: bytes, cause: str) -> None:
     found = opened(data)
     with pytest.raises(UsageError, match=cause):
         list(found.items())
+
+
+# --- files that travel -------------------------------------------------------------------------
+
+
+def through_powershell(data: bytes) -> bytes:
+    return data.decode("cp437").replace("\n", "\r\n").encode("utf-16")
+
+
+def through_jq(data: bytes) -> bytes:
+    documents = map(json.loads, data.splitlines())
+    return "\n".join(json.dumps(one, indent=2, ensure_ascii=False) for one in documents).encode()
+
+
+def through_terminal(data: bytes) -> bytes:
+    note = b"raftpi: 3 keys of revision 57 written\n"
+    text = b"[sudo] password for anna: \n" + data.replace(b"\n", b"\n" + note, 1) + note
+    return (text + b"Connection to pi1 closed.\n").replace(b"\n", b"\r\n")
+
+
+def older_backup() -> bytes:
+    """Return a backup as older releases wrote it: in UTF-8."""
+    documents = map(json.loads, backup_of(ITEMS).splitlines()[:-1])
+    data = "".join(json.dumps(one, ensure_ascii=False) + "\n" for one in documents).encode()
+    return data + b'{"keys": 3, "sha256": "%s"}\n' % sha256(data).hexdigest().encode()
+
+
+HARMLESS = {
+    "unchanged": lambda data: data,
+    "CRLF": lambda data: data.replace(b"\n", b"\r\n"),
+    "UTF-16": lambda data: data.decode().encode("utf-16"),
+    "byte order mark": lambda data: data.decode().encode("utf-8-sig"),
+    "empty lines": lambda data: b"\n" + data + b"\r\n\n",
+    "ssh -t": through_terminal,
+    "jq": through_jq,
+}
+
+
+@pytest.mark.parametrize("change", [*HARMLESS.values(), through_powershell])
+def test_backups_and_exports_survive_the_way(change: Callable[[bytes], bytes]) -> None:
+    found = opened(change(backup_of(ITEMS)))
+    assert (found.header, found.count, list(found.items())) == (HEADER, 3, ITEMS)
+    assert list(opened(change(b"".join(map(entry_line, ITEMS)))).items()) == ITEMS
+
+
+@pytest.mark.parametrize("change", HARMLESS)
+def test_an_older_backup_is_read_if_nothing_was_lost(change: str) -> None:
+    assert list(opened(HARMLESS[change](older_backup())).items()) == ITEMS
+
+
+def test_changed_letters_in_an_older_backup_are_named() -> None:
+    data = older_backup()
+    for changed in (through_powershell(data), data.decode().encode("cp1252", "replace")):
+        with pytest.raises(
+            Refused, match="code page seems to have changed letters, first in line 3"
+        ):
+            opened(changed)
+
+
+# --- the output of other programs --------------------------------------------------------------
+
+# Printed by etcdctl 3.4.23.
+ETCD_HEADER = (
+    b'{"header":{"cluster_id":15875391935852295136,"member_id":7383792418829112008,"revision":5,'
+    b'"raft_term":2}'
+)
+ETCD = ETCD_HEADER + (
+    b',"kvs":[{"key":"Ymlu","create_revision":4,"mod_revision":4,"version":1,"value":"/wA="},'
+    b'{"key":"ZW1wdHk=","create_revision":3,"mod_revision":3,"version":1},{"key":"bGVhc2Vk",'
+    b'"create_revision":5,"mod_revision":5,"version":1,"value":"eA==","lease":1353510562671312905}'
+    b'],"count":3}\n'
+)
+CONSUL = [{"key": "bin", "flags": 7, "value": "/wA="}, {"key": "empty", "flags": 0, "value": ""}]
+PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", "value": ""}]
+
+
+@pytest.mark.parametrize(
+    ("data", "notes"),
+    [
+        (ETCD, ["keys with a lease of etcd are left out: 1"]),
+        (json.dumps(CONSUL, indent="\t").encode(), ["keys that lose their flags of Consul: 1"]),
+        (
+            json.dumps({"items": PAGE, "more": True}).encode(),
+            ["FILE is only a part: it says that there are more keys"],
+        ),
+        (
+            json.dumps({"items": PAGE[:1], "more": True}).encode()
+            + json.dumps({"items": PAGE[1:], "more": False}).encode(),
+            [],
+        ),
+    ],
+    ids=["etcd", "Consul", "a page", "all pages"],
+)
+def test_the_output_of_others_is_read(data: bytes, notes: list[str]) -> None:
+    found = opened(data)
+    assert {item.key: item.value for item in found.items()} == {b"bin": b"\xff\0", b"empty": b""}
+    assert found.notes == notes
+
+
+def test_an_empty_etcd_has_no_keys() -> None:
+    assert list(opened(ETCD_HEADER + b"}\n").items()) == []
+
+
+def test_a_plain_object_is_read() -> None:
+    data = b'{"format": "raftpi backup", "n": 1.10,\r\n "o": {"a b": [1,\r\n null]}}'
+    found = KeyFile(io.BytesIO(data), "FILE", is_object=True)
+    assert {item.key: item.value for item in found.items()} == {
+        b"format": b"raftpi backup",
+        b"n": b"1.10",
+        b"o": b'{"a b":[1,null]}',
+    }
+
+
+# --- skipping damage ---------------------------------------------------------------------------
+
+MANY = [
+    Item(key=b"k%03d" % n, value=sha256(b"%d" % n).hexdigest().encode(), revision=n % 9 + 1)
+    for n in range(300)
+]
+
+
+def salvaged(data: bytes) -> KeyFile:
+    return KeyFile(io.BytesIO(data), "FILE", skips_damage=True)
+
+
+@pytest.mark.parametrize("byte", [b"\0", b"\xff"])
+def test_a_bad_sector_costs_only_its_lines(byte: bytes) -> None:
+    good = backup_of(MANY)
+    for at in range(0, len(good), 11 * 512):
+        bad = good[:at] + byte * 512 + good[at + 512 :]
+        found = salvaged(bad)
+        left = [item for item in MANY if b"\n" + entry_line(item) in bad]
+        assert (list(found.items()), found.count) == (left, len(left))
+        assert found.header == (HEADER if at else None)
+
+
+def test_a_sector_that_the_disk_cannot_read_is_skipped() -> None:
+    class BadCard(io.BytesIO):
+        def read(self, size: int = -1) -> bytes:
+            if self.tell() <= 9000 < self.tell() + size:
+                raise OSError(errno.EIO, "Input/output error")
+            return super().read(size)
+
+    found = KeyFile(BadCard(backup_of(MANY)), "FILE", skips_damage=True)
+    items = list(found.items())
+    assert (items[0], items[-1], len(items) > 255) == (MANY[0], MANY[-1], True)
+    assert all(item in MANY for item in items)
+
+
+def test_damage_that_is_still_json_is_skipped_and_named() -> None:
+    items = [*MANY[:9]]
+    items[2] = replace(items[2], key=b"z002")
+    items[6] = replace(items[6], revision=58)
+    found = salvaged(backup_of(items)[:-4] + b'"}')
+    assert list(found.items()) == [MANY[n] for n in (0, 1, 4, 5, 7, 8)]
+    assert found.damage[1:] == [
+        "skips the lines 4 to 5, after the key 'k001' and before the key 'k004'",
+        "skips line 8, after the key 'k005' and before the key 'k007'",
+        "keys that can be read: 6 of 9. No checksum confirms them, so check the important ones",
+    ]
+
+
+def test_gzip_is_read_up_to_the_damage() -> None:
+    good = gzip.compress(backup_of(MANY))
+    for at in range(4096, len(good) - 512, 1024):
+        for bad in (good[:at], good[:at] + bytes(512) + good[at + 512 :]):
+            items = list(salvaged(bad).items())
+            assert items == MANY[: len(items)]
+            assert len(items) > 300 * at // len(good) - 50
+
+
+def test_nothing_is_skipped_without_damage_and_nothing_left_is_refused() -> None:
+    found = salvaged(backup_of(ITEMS))
+    assert (found.damage, list(found.items())) == ([], ITEMS)
+    with pytest.raises(Refused, match="No key can be read"):
+        salvaged(bytes(5000))

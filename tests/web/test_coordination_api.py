@@ -204,3 +204,19 @@ def test_an_old_cluster_says_what_to_do(cluster: FakeCluster, http: TestClient) 
     cluster.client.failure = Refused(advice)
     refused = http.post("/v1/leases", json={"ttl_s": 10})
     assert (refused.status_code, refused.json()["detail"]) == (400, advice)
+
+
+@pytest.mark.parametrize(
+    ("body", "detail"),
+    [
+        (b"", "the body is not JSON: it is empty"),
+        (b'{"conditions": [], "conditions": []}', "the field 'conditions' is given twice"),
+        (b'{"conditions": [],\n  x}', "the body, line 2: no JSON: "),
+        (b"[" * 5000, "nested more than 100 levels"),
+    ],
+    ids=["empty", "twice", "syntax", "deep"],
+)
+def test_a_body_that_may_be_misread_is_refused(http: TestClient, body: bytes, detail: str) -> None:
+    refused = http.post("/v1/transaction", content=body)
+    assert (refused.status_code, refused.json()["outcome"]) == (400, "failed")
+    assert detail in refused.json()["detail"]

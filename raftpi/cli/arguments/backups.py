@@ -7,6 +7,8 @@ from raftpi.cli.arguments.keys_values import add_stale
 from raftpi.cli.parser import add_node_id, command, whole
 
 if TYPE_CHECKING:
+    from argparse import ArgumentParser
+
     from raftpi.cli.parser import Commands
 
 
@@ -71,6 +73,7 @@ def add_restore(commands: "Commands") -> None:
         "those with a time to live",
     )
     add_bounds(restore)
+    _add_skip_damaged(restore)
     restore.add_argument("--start", action="store_true", help="also start the daemon")
     restore.add_argument(
         "--force",
@@ -109,9 +112,10 @@ def add_export(commands: "Commands") -> None:
 
 
 IMPORT = """\
-Write the keys of a file with lines of JSON. It can also be a backup, or what `raftpi list --json`
-prints. All lines are checked before the first key is written. Keys that have the same value already
-are not touched, and others are not deleted."""
+Write the keys of a file with lines of JSON. It can also be a backup, or the output of
+`raftpi list --json`, /v1/kv, `etcdctl get --prefix "" -w json` or `consul kv export`. All keys are
+checked before the first one is written. Keys that have the same value already are not touched, and
+others are not deleted."""
 IMPORT_EXAMPLE = """\
 raftpi import room.jsonl             with lines like these:
   {"key": "room/attic", "value": "21.5"}
@@ -124,4 +128,18 @@ def add_import(commands: "Commands") -> None:
     parser.description = IMPORT
     parser.add_argument(
         "file", metavar="FILE", nargs="?", default="-", help="default: standard input"
+    )
+    parser.add_argument(
+        "--object",
+        action="store_true",
+        help='the file is a plain JSON object, like {"room/attic": "21.5"}',
+    )
+    _add_skip_damaged(parser)
+
+
+def _add_skip_damaged(parser: "ArgumentParser") -> None:
+    parser.add_argument(
+        "--skip-damaged",
+        action="store_true",
+        help="use the keys that can be read in a damaged file, and say what is skipped",
     )

@@ -1,0 +1,186 @@
+"""The JSON in which raftpi, etcd and Consul print keys, and that people write.
+
+A file has JSON values one after the other, with any white space. Each is a key, a list of keys, or
+an object with such a list. The formats of the others are those of `etcdctl get -w json` (etcd,
+api/mvccpb/kv.proto) and `consul kv export` (Consul, command/kv/impexp/kvimpexp.go).
+"""
+
+import re
+from collections import Counter
+from collections.abc import Generator, Iterator
+from contextlib import suppress
+from typing import Any
+
+from raftpi.command import Item
+from raftpi.errors import UsageError
+from raftpi.json_documents import check_fields, parse_data
+from raftpi.json_input import MAX_JSON_BYTES, JsonReader
+
+EXAMPLE = '{"key": "room/attic", "value": "21.5"}'
+OBJECT_HINT = 'For an object like {"room/attic": "21.5"}, use `raftpi import --object`'
+# Standard error is in the same file after `ssh -t` or `2>&1`.
+MESSAGE = re.compile(r"raftpi: |sudo: |\[sudo[]:]|(Shared c|C)onnection to ")
+MAX_MESSAGE_COUNT = 20
+MAX_FIELD_COUNT = 20
+# The lists of `raftpi list --json`, /v1/kv and etcdctl.
+_LISTS = ("entries", "items", "kvs")
+_WITHOUT_LIST = re.compile(r'\{\s*"(key|format)"')
+_STRING_OR_SPACE = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|\s+')
+# With these, Windows PowerShell reads the output of programs in America and Western Europe.
+_CODE_PAGES = ("cp437", "cp850", "cp1252")
+
+
+class KeyDocuments:
+    """One pass over a file. `place` is where the last key was, and `notes` are for the user."""
+
+    def __init__(self, reader: JsonReader, *, is_from_windows: bool = False) -> None:
+        """`is_from_windows`: the file is in UTF-16, so a code page may have changed its letters."""
+        self.place = "line 1"
+        self.notes: list[str] = []
+        self._reader = reader
+        self._is_from_windows = is_from_windows
+
+    def documents(self) -> Iterator[Any]:
+        """Yield the JSON of each key, and that of a backup's first and last line."""
+        reader = self._reader
+        has_more = False
+        while first := self._begin():
+            if first == "[":
+                yield from self._list()
+            elif first == "{" and not reader.is_at(_WITHOUT_LIST):
+                has_more = yield from self._object()
+            else:
+                document = reader.value()
+                if first != "{":
+                    raise UsageError(f"{reader.name} has no keys: write lines like {EXAMPLE}")
+                yield document
+        if has_more:
+            self.notes.append(f"{reader.name} is only a part: it says that there are more keys")
+
+    def items(self) -> Iterator[Item]:
+        """Yield the keys. Raises UsageError, with its place, for the first one that is none."""
+        counts: Counter[str] = Counter()
+        for document in self.documents():
+            if isinstance(document, dict) and "mod_revision" in document:
+                counts.update(etcd=1, values="value" in document)
+                if document.get("lease"):
+                    counts.update(leased=1)
+                    continue
+                document = {
+                    "key_base64": document.get("key"),
+                    "value_base64": document.get("value", ""),
+                }
+            elif isinstance(document, dict) and "flags" in document:
+                counts.update(flags=bool(document["flags"]))
+                document = {"key": document.get("key"), "value_base64": document.get("value")}
+            yield self._item(document)
+        if counts["etcd"] and not counts["values"]:
+            raise UsageError(f"{self._reader.name} has no values: run etcdctl without --keys-only")
+        if counts["leased"]:
+            self.notes.append(f"keys with a lease of etcd are left out: {counts['leased']}")
+        if counts["flags"]:
+            self.notes.append(f"keys that lose their flags of Consul: {counts['flags']}")
+
+    def object_items(self) -> Iterator[Item]:
+        """Yield a key for each field of a plain object. A value that is no text stays JSON."""
+        reader = self._reader
+        while first := self._begin():
+            if first != "{":
+                raise self.mistake('with --object, it must be like {"room/attic": "21.5"}')
+            for key in reader.fields():
+                self.place = f"line {reader.line()}"
+                self._check_letters(key)
+                value = reader.value()
+                if not isinstance(value, str):
+                    value = _STRING_OR_SPACE.sub(r"\1", reader.source)
+                yield self._item({"key": key, "value": value})
+
+    def mistake(self, reason: str) -> UsageError:
+        """Return the error for the key that was read last."""
+        return UsageError(f"{self._reader.name}, {self.place}: {reason}")
+
+    def _begin(self) -> str:
+        """Go to the next value of the file. Return its first character, or "" at the end."""
+        reader = self._reader
+        while (first := reader.peek()) not in ("", "{") and reader.is_at(MESSAGE):
+            if len(self.notes) >= MAX_MESSAGE_COUNT:
+                break
+            self.notes.append(f"{reader.name} also has the message {reader.skip_line()!r}")
+        self.place = f"line {reader.line()}"
+        return first
+
+    def _list(self) -> Iterator[Any]:
+        for number, _ in enumerate(self._reader.elements(), start=1):
+            self.place = f"entry {number}"
+            yield self._reader.value()
+
+    def _object(self) -> Generator[Any, None, bool]:
+        """Yield the keys in an object's list, or else itself. Return whether more pages follow."""
+        reader = self._reader
+        others: dict[str, Any] = {}
+        size = 0
+        has_list = False
+        for name in reader.fields():
+            if name in _LISTS and reader.peek() == "[":
+                has_list = True
+                yield from self._list()
+                continue
+            others[name] = reader.value()
+            size += len(reader.source)
+            if len(others) > MAX_FIELD_COUNT or size > MAX_JSON_BYTES:
+                raise self.mistake(f"it must be like {EXAMPLE}. {OBJECT_HINT}")
+        if "error" in others and "message" in others:
+            raise UsageError(f"{reader.name} is not complete: {others['message']}")
+        # etcdctl prints no list if there are no keys.
+        header = others.get("header")
+        is_empty = len(others) == 1 and isinstance(header, dict) and "raft_term" in header
+        if not has_list and not is_empty:
+            yield others
+        return others.get("more") is True
+
+    def _item(self, document: object) -> Item:
+        try:
+            item = item_of(document)
+        except UsageError as error:
+            is_text = not isinstance(error.__cause__, UnicodeEncodeError)
+            other = "it is not in UTF-8: save the file with that encoding"
+            raise self.mistake(str(error) if is_text else other) from error
+        self._check_letters(self._reader.source)
+        return item
+
+    def _check_letters(self, text: str) -> None:
+        """Raise UsageError if the text is UTF-8 that was taken for a code page."""
+        if self._is_from_windows and (right := original_letters(text)):
+            raise self.mistake(
+                f"a code page has changed its letters: {text[:80]!r} was {right[:80]!r}. Make the "
+                "file again with `raftpi export`. If they are right, save the file as UTF-8"
+            )
+
+
+def original_letters(text: str) -> str:
+    """Return what the text was, if it is UTF-8 that was taken for a code page. Otherwise ""."""
+    for code_page in () if text.isascii() else _CODE_PAGES:
+        with suppress(UnicodeError):
+            return text.encode(code_page).decode()
+    return ""
+
+
+def item_of(document: object) -> Item:
+    """Return the key that a JSON object of raftpi describes. Raises UsageError."""
+    if not isinstance(document, dict):
+        raise UsageError(f"it must be like {EXAMPLE}")
+    if "key" not in document and "key_base64" not in document:
+        raise UsageError(f"it needs key as text, or key_base64. {OBJECT_HINT}")
+    given = {name: value for name, value in document.items() if value is not None}
+    stale = ("stale", "node", "applied") if "stale" in given else ()
+    check_fields(given, "key", "key_base64", "value", "value_base64", "revision", *stale)
+    for name in ("key", "value"):
+        if not isinstance(given.get(name, given.get(f"{name}_base64")), str):
+            raise UsageError(f"it needs {name} as text, or {name}_base64")
+    key = parse_data(given, "key")
+    if not key:
+        raise UsageError("the key is empty")
+    revision = given.get("revision", 0)
+    return Item(
+        key=key, value=parse_data(given, "value"), revision=revision if type(revision) is int else 0
+    )
