@@ -203,8 +203,8 @@ ENDPOINTS = (
         method="POST",
         path="/v1/transaction",
         handler=transaction,
-        summary="Run several operations at once if all conditions hold, or else none. An empty body is "
-        "refused",
+        summary="Run several operations at once if all conditions hold, or else none. "
+        "An empty body is refused",
         parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
         response=CHANGED,
