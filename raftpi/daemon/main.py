@@ -17,14 +17,14 @@ import zmq
 
 from raftpi import __version__, clock
 from raftpi.config.file import Config, load_config
-from raftpi.config.hosts_file import hosts_warnings, read_hosts
+from raftpi.daemon.check import check_without_starting, prepare_start
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.crash import crash, wait_after_crash
 from raftpi.daemon.disk_thread import DiskThread
 from raftpi.daemon.fault_injection import FaultInjector
 from raftpi.daemon.faulty_disk import FaultyDisk
-from raftpi.daemon.listeners import Keyring, Listeners, bind_all, open_keyring
-from raftpi.daemon.memory import WAY_OUT, check_start, limit_of_data
+from raftpi.daemon.listeners import Keyring, Listeners, bind_all
+from raftpi.daemon.memory import WAY_OUT, limit_of_data
 from raftpi.daemon.node_setup import (
     SYSTEM_RANDOM,
     avoid_full_collections,
@@ -52,18 +52,20 @@ DISK_CLOSE_TIMEOUT_S = 5.0
 def run(config_path: str, check: bool) -> int:
     """Run the daemon until it is stopped, and return its exit code (see `raftpi.errors`).
 
-    With `check`, only read the configuration and report whether it is valid.
+    With `check`, only report whether a start would succeed.
     """
     if not wait_after_crash():
         return 0
     try:
         config = load_config(config_path)
+        if check:
+            check_without_starting(
+                config, lambda text: print(f"raftpi: warning: {text}", file=sys.stderr)
+            )
     except RaftpiError as error:
         print(f"raftpi: {error}", file=sys.stderr)
         return error.exit_code
     if check:
-        for warning in _warnings(config):
-            print(f"raftpi: warning: {warning}", file=sys.stderr)
         count = len(config.members)
         print(f"{config_path} is valid: this is {config.me.name}, one of {count} members")
         return 0
@@ -81,10 +83,6 @@ def run(config_path: str, check: bool) -> int:
     return 0
 
 
-def _warnings(config: Config) -> list[str]:
-    return [*config.warnings, *hosts_warnings(config, read_hosts())]
-
-
 def _serve(config: Config, load: Callable[[], Config], journal: CountingJournal) -> None:
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     stop = _SignalHandler()
@@ -94,12 +92,7 @@ def _serve(config: Config, load: Callable[[], Config], journal: CountingJournal)
         os.environ, os.getpid(), lambda text: journal.log(text, severity="warning")
     )
     journal.log(f"raftpi {__version__} starts, process {os.getpid()}")
-    for warning in _warnings(config):
-        journal.log(warning, severity="warning")
-    keyring = open_keyring(config)
-    if keyring is not None:
-        for warning in keyring.warnings():
-            journal.log(warning, severity="warning")
+    keyring = prepare_start(config, lambda text: journal.log(text, severity="warning"))
     faulty_disk = FaultyDisk()
     faults = FaultInjector(
         names={member.id: member.name for member in config.members},
@@ -107,9 +100,6 @@ def _serve(config: Config, load: Callable[[], Config], journal: CountingJournal)
         random=random.Random(SYSTEM_RANDOM.getrandbits(64)),
         disk=faulty_disk,
     )
-    memory_warning = check_start(config.node.data)
-    if memory_warning:
-        journal.log(memory_warning, severity="warning")
     disk = MeteredDisk(faulty_disk if config.chaos.enabled else RealDisk())
     store = open_storage(config, disk, journal)
     disk_thread: DiskThread | None = None

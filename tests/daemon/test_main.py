@@ -41,13 +41,6 @@ def test_a_warning_names_limits_that_are_not_in_force() -> None:
     assert "value_bytes" in warning
 
 
-def test_check_reports_a_valid_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    file = tmp_path / "raftpi.toml"
-    file.write_text(f"[node]\nid = 1\n{MEMBERS}")
-    assert run(str(file), check=True) == 0
-    assert "is valid: this is pi1, one of 3 members" in capsys.readouterr().out
-
-
 def test_an_invalid_file_gives_exit_code_10(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -68,8 +68,12 @@ Only `id` in `[node]` and the `[[member]]` tables are required. All other settin
 Check a file before you use it. The command lists all mistakes with their lines:
 
 ```sh
-raftpi node --config /etc/raftpi/raftpi.toml --check
+sudo raftpi node --config /etc/raftpi/raftpi.toml --check
 ```
+
+It then checks what a start checks, without writing, and ends with the same exit code: keys, \
+`trusted.toml`, memory and the owner of the data directory; if no daemon runs, also log, snapshots \
+and ports. Only exit code 10 means a mistake in the file itself.
 
 | change | takes effect with |
 |---|---|

@@ -18,7 +18,9 @@ def add_node(commands: "Commands") -> None:
     example = "raftpi node --config /etc/raftpi/raftpi.toml --check"
     node = bare_command(commands, "node", text, example, "board", "node")
     node.add_argument("--config", metavar="FILE", required=True, help="raftpi.toml of this board")
-    node.add_argument("--check", action="store_true", help="only check the configuration")
+    node.add_argument(
+        "--check", action="store_true", help="only check the configuration, keys, data and ports"
+    )
 
 
 def add_web(commands: "Commands") -> None:

@@ -17,7 +17,8 @@
     path: /etc/raftpi/raftpi.toml
     regexp: '(?s)^\[\[member\]\]\n.*?(?=^(?:#[^\n]*\n)?\[lamp\]$)'
     replace: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
-    validate: /usr/local/bin/raftpi node --config %s --check
+    # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
+    validate: sh -c '/usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
   when: hostvars[raftpi_target | default(inventory_hostname)].raftpi_survey.settings != {}
   register: raftpi_members_file
 
