@@ -35,6 +35,7 @@ from raftpi.transport.client_protocol import (
     CommandRequest,
     DiscoverReply,
     DiscoverRequest,
+    EndPauseRequest,
     EntriesRequest,
     MembershipRequest,
     NotLeaderReply,
@@ -135,6 +136,9 @@ class RequestHandler:
         elif isinstance(request, UpgradeRequest):
             if self._is_admin(caller, role, "raising the feature level"):
                 self._node.raise_level(caller, now_us)
+        elif isinstance(request, EndPauseRequest):
+            if self._is_admin(caller, role, "ending the pause of locks"):
+                self._node.end_lock_pause(caller, now_us)
         elif isinstance(request, TransferRequest):
             if self._is_admin(caller, role, "transferring leadership"):
                 self._node.transfer(caller, request.target, now_us)

@@ -224,6 +224,8 @@ class NodeStatus:
       means unknown
     - `longest_ttl_ms`: the longest time to live of a lease that has ever requested a lock, as far
       as this node knows
+    - `lock_pause_us`: for how long a restored or recovered cluster still grants no lock. Only the
+      leader knows it, -1 means unknown
     - `backup_us_ago`: the age of the newest backup on this board, -1 if there is none;
       `backup_count`: how many there are
     """
@@ -277,6 +279,7 @@ class NodeStatus:
     longest_ttl_ms: int = 0
     backup_us_ago: int = -1
     backup_count: int = 0
+    lock_pause_us: int = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

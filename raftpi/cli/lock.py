@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.connection import connect
 from raftpi.cli.guard_processes import CANNOT_RUN
 from raftpi.cli.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
-from raftpi.cli.output import columns, print_json, print_line, print_note, shown
+from raftpi.cli.output import columns, print_json, print_line, print_note, shown, shown_lock_pause
 from raftpi.errors import LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
 
 if TYPE_CHECKING:
@@ -78,13 +78,22 @@ def _acquire(
     name, told = shown(held.name), ""
     while True:
         try:
-            holder = _holder(client, held.name) if wait_s != 0 else ""
-            if holder:
-                tell(f"waits for the lock {name}, which {holder} holds")
+            if wait_s != 0:
+                holder = _holder(client, held.name)
+                pause = _pause(client)
+                if pause:
+                    tell(f"waits for the lock {name}: {pause}")
+                elif holder:
+                    tell(f"waits for the lock {name}, which {holder} holds")
             held.acquire()
+        except LockTaken as error:
+            pause = _pause(client)
+            if pause:
+                raise LockTaken(f"did not get the lock {name}: {pause}") from error
+            raise
         except (Timeout, Unavailable) as error:
             # A service must also start when the other boards do not run yet.
-            if wait_s is not None or isinstance(error, LockTaken):
+            if wait_s is not None:
                 raise
             reason = f"waits for the lock {name}: {error}"
             if reason != told:
@@ -100,6 +109,13 @@ def _holder(client: "Client", name: bytes) -> str:
         for state in client.locks(name):
             if state.name == name and state.token:
                 return shown(state.value) or "another program"
+    return ""
+
+
+def _pause(client: "Client") -> str:
+    """Return for how long no lock is granted after a restore or a recovery, or ""."""
+    with suppress(Refused, Timeout, Unavailable):  # the request for the lock will say why
+        return shown_lock_pause(int(client.lock_pause_s() * 1_000_000))
     return ""
 
 
@@ -127,8 +143,13 @@ def _run_program(held: "Lock", program: list[str], guard: Guard) -> int:
 
 def locks(arguments: "Namespace") -> int:
     """Print the locks that somebody holds or waits for."""
+    if arguments.end_pause:
+        return _end_pause(arguments)
     with connect(arguments) as client:
         found = client.locks(os.fsencode(arguments.prefix))
+        pause = _pause(client)
+    if pause:
+        print_note(pause)
     if arguments.json:
         from raftpi.json_documents import lock_document
 
@@ -140,4 +161,16 @@ def locks(arguments: "Namespace") -> int:
         rows.append((shown(state.name), *holder, str(state.waiting_count)))
     for line in columns(rows, rights=frozenset({2, 3})):
         print_line(line)
+    return 0
+
+
+def _end_pause(arguments: "Namespace") -> int:
+    if arguments.prefix:
+        raise UsageError("--end-pause ends the pause of all locks, so it takes no PREFIX")
+    with connect(arguments) as client:
+        was_paused = client.end_lock_pause()
+    if arguments.json:
+        print_json({"ended": was_paused})
+    else:
+        print_line("locks are granted again" if was_paused else "nothing to do: there is no pause")
     return 0

@@ -143,6 +143,17 @@ def shown_duration(duration_us: int) -> str:
     return f"{seconds / 86400:.1f}days"
 
 
+def shown_lock_pause(left_us: int) -> str:
+    """Return why no lock is granted for this time, or "" if it is not above 0."""
+    if left_us <= 0:
+        return ""
+    return (
+        f"after a restore or recovery no lock is granted for another {shown_duration(left_us)}, "
+        "because programs may still trust those of the old cluster. If they are all stopped, run "
+        "`raftpi locks --end-pause`"
+    )
+
+
 def shown_bytes(size_bytes: int) -> str:
     """Return a size in units of 1000 bytes, as on the label of an SD card."""
     size = float(size_bytes)

@@ -17,6 +17,7 @@ from raftpi.cli.output import (
     print_note,
     shown_bytes,
     shown_duration,
+    shown_lock_pause,
 )
 from raftpi.cli.parser import terminal_columns
 from raftpi.cli.upgrade import advice
@@ -181,6 +182,8 @@ class StatusView:
             and 0 < status.data_bytes <= status.data_limit_bytes
         ]
         notes += filter(None, [advice(list(self._online.values()))])
+        if self.leader is not None:
+            notes += filter(None, [shown_lock_pause(self.leader.lock_pause_us)])
         if self.answered and self.leader is None:
             notes.append(self._no_leader())
         notes += filter(None, ["; ".join(filter(None, (self._failures(), self._backups())))])

@@ -329,6 +329,13 @@ class AsyncClient:
     async def finish_upgrade(self) -> int:
         return await self._run(cluster_calls.finish_upgrade, self._timeout_us)
 
+    async def lock_pause_s(self) -> float:
+        leader = await self._run(cluster_calls.leader_status, self._timeout_us)
+        return max(0, leader.lock_pause_us) / 1e6
+
+    async def end_lock_pause(self) -> bool:
+        return await self._run(cluster_calls.end_lock_pause, self._timeout_us)
+
     async def identify(self, node: int | str, duration_s: float = 10.0) -> None:
         await self._run(
             cluster_calls.identify, node, duration_in_us(duration_s, "a duration"), self._timeout_us

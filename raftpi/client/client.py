@@ -578,6 +578,24 @@ class Client:
         """
         return self._run(cluster_calls.finish_upgrade, self._timeout_us)
 
+    def lock_pause_s(self) -> float:
+        """Return for how many more seconds a restored or recovered cluster grants no lock.
+
+        This is 0 if there is no pause, or the leader runs an older release. Raises Timeout,
+        Unavailable and UsageError.
+        """
+        return max(0, self._run(cluster_calls.leader_status, self._timeout_us).lock_pause_us) / 1e6
+
+    def end_lock_pause(self) -> bool:
+        """Let a restored or recovered cluster grant locks now. Return whether there was a pause.
+
+        Stop all programs that may hold a lock of the earlier cluster first, or it has two holders.
+
+        An encrypted cluster requires an admin key. Raises Refused if the leader runs an older
+        release, Timeout, Unavailable and UsageError.
+        """
+        return self._run(cluster_calls.end_lock_pause, self._timeout_us)
+
     def identify(self, node: int | str, duration_s: float = 10.0) -> None:
         """Flash the status LED of a board white, so that people can find the board.
 

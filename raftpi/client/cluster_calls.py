@@ -21,6 +21,7 @@ from raftpi.transport.client_protocol import (
     CrashRequest,
     DiscoverReply,
     DiscoverRequest,
+    EndPauseRequest,
     EntriesRequest,
     EntryTimesRequest,
     HeldLog,
@@ -36,6 +37,7 @@ from raftpi.transport.client_protocol import (
 
 # How long to wait for further answers after each answer.
 MORE_ANSWERS_US = 500_000
+PAUSE_POLL_US = 20_000
 
 
 def survey(caller: Caller, timeout_us: int) -> Steps[list[NodeStatus | Offline]]:
@@ -195,9 +197,8 @@ def _time_left_after_looking(caller: Caller, node: int | str, timeout_us: int) -
 def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
     """Put the highest feature level in force that all members know. Return the level."""
     until_us = caller.now_us() + timeout_us
-    # This finds the leader. One of the first release would not answer the request below.
-    yield from caller.ask_leader(ReadCall(Get(key=b"?")), timeout_us)
-    leader = yield from _leader_status(caller, until_us)
+    # A leader of the first release would not answer the request below.
+    leader = yield from leader_status(caller, timeout_us)
     if leader.known_level < COORDINATION_LEVEL:
         raise Refused(
             f"{leader.name} runs an older release: upgrade it, then run `raftpi upgrade finish`"
@@ -205,6 +206,32 @@ def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
     call = PlainCall(lambda request_id: UpgradeRequest(request_id=request_id))
     yield from caller.ask_leader(call, max(0, until_us - caller.now_us()))
     return (yield from _leader_status(caller, until_us)).level
+
+
+def end_lock_pause(caller: Caller, timeout_us: int) -> Steps[bool]:
+    """Let a restored or recovered cluster grant locks now. Return whether there was a pause."""
+    until_us = caller.now_us() + timeout_us
+    was_paused = False
+    while True:
+        leader = yield from leader_status(caller, max(0, until_us - caller.now_us()))
+        if leader.lock_pause_us == 0:
+            return was_paused
+        if leader.lock_pause_us > 0:
+            was_paused = True
+            call = PlainCall(lambda request_id: EndPauseRequest(request_id=request_id))
+            yield from caller.ask_leader(call, max(0, until_us - caller.now_us()))
+        elif leader.role == "leader":
+            raise Refused(f"{leader.name} runs an older release, which cannot end the pause")
+        if caller.now_us() >= until_us:
+            raise Timeout("the pause has not ended yet: try again")
+        yield min(until_us, caller.now_us() + PAUSE_POLL_US)
+
+
+def leader_status(caller: Caller, timeout_us: int) -> Steps[NodeStatus]:
+    """Return the status of the leader, once it has applied all that is committed."""
+    until_us = caller.now_us() + timeout_us
+    yield from caller.ask_leader(ReadCall(Get(key=b"?")), timeout_us)
+    return (yield from _leader_status(caller, until_us))
 
 
 def _leader_status(caller: Caller, until_us: int) -> Steps[NodeStatus]:

@@ -14,7 +14,7 @@ from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Repl
 # Why a node is treated as one that does not answer.
 EARLIER_CLUSTER = (
     "it still belongs to the cluster before the recovery; run `sudo raftpi rejoin --force --start` "
-    "on this board"
+    "on this board. If instead an older backup was restored on all boards, restart this program"
 )
 
 

@@ -347,6 +347,11 @@ class KeyValueMachine:
         return self._leases.longest_ttl_ms
 
     @property
+    def all_locks_lease(self) -> int:
+        """Return the lease that holds every lock after a restore or a recovery, or 0."""
+        return self._leases.all_locks_lease
+
+    @property
     def lock_count(self) -> int:
         """Return how many locks are held."""
         return len(self._leases.locks)

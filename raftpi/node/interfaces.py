@@ -304,6 +304,10 @@ class StateMachine(Protocol):
         """Return the longest time to live of a lease that has ever requested a lock."""
 
     @property
+    def all_locks_lease(self) -> int:
+        """Return the lease that holds every lock after a restore or a recovery, or 0."""
+
+    @property
     def lock_count(self) -> int:
         """Return how many locks are held."""
 

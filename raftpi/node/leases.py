@@ -121,6 +121,25 @@ class LeaseTimers:
         """Renew a lease from now on, if this node still leads."""
         self.renewals.add(Renewal(request, lease, now_us))
 
+    def left_us(self, lease: int, now_us: int) -> int:
+        """Return what is left of a lease, above 0 until its end is applied. Only a leader knows.
+
+        Return -1 on other nodes.
+        """
+        if not self._is_counting:
+            return -1
+        if lease not in self._ttls_us:
+            return 0
+        return max(1, self._counted_from_us[lease] + self._ttls_us[lease] - now_us)
+
+    def run_out(self, request: object, lease: int, applied_index: int, now_us: int) -> None:
+        """Count the time of a lease as over, if there is one. Nobody may trust it any more."""
+        if self.left_us(lease, now_us) > 0:
+            self._counted_from_us[lease] = now_us - self._ttls_us[lease]
+            heappush(self._checks, (now_us, lease))
+            self._set_due()
+        self._add_outcome(QueryAnswered(request, applied_index, b""))
+
     def count_renewals(self, machine: StateMachine, applied_index: int) -> None:
         """Count the renewals that are confirmed, and answer them."""
         if not self._is_counting:

@@ -327,6 +327,15 @@ class Node:
         if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
             self._leases.renew(request, lease, now_us)
 
+    def end_lock_pause(self, request: object, now_us: int) -> None:
+        """Let the lease run out that holds all locks after a restore or a recovery, if any does."""
+        if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
+            self._leases.run_out(request, self.machine.all_locks_lease, self.applied_index, now_us)
+
+    def lock_pause_us(self, now_us: int) -> int:
+        """Return for how long no lock is granted, or -1 if this node does not lead."""
+        return self._leases.left_us(self.machine.all_locks_lease, now_us)
+
     def raise_level(self, request: object, now_us: int) -> None:
         """Put the level of this leader in force, or reject the request if a member lacks it."""
         if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):

@@ -59,6 +59,7 @@ def status_of(node: Node, *, name: str, now_us: int) -> NodeStatus:
         lock_count=node.machine.lock_count,
         watch_count=node.watches.count,
         longest_ttl_ms=node.machine.longest_ttl_ms,
+        lock_pause_us=node.lock_pause_us(now_us),
         silent=node.silence.names,
         silent_us=now_us - node.silence.since_us if node.silence.names else 0,
         spare_count=spare_count(state, now_us) if leads else -1,

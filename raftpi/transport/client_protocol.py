@@ -201,6 +201,16 @@ class TrustRequest:
     request_id: int
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EndPauseRequest:
+    """Let a restored or recovered cluster grant locks now. Older releases do not answer.
+
+    The leader answers at once. Its status tells when the pause has ended.
+    """
+
+    request_id: int
+
+
 WATCH_KEYS, WATCH_LOCKS, WATCH_LASTING_KEYS = 0, 1, 2
 
 Request = (
@@ -220,6 +230,7 @@ Request = (
     | RenewRequest
     | UpgradeRequest
     | TrustRequest
+    | EndPauseRequest
 )
 
 
@@ -306,6 +317,7 @@ _REQUESTS: dict[int, type] = {
     14: RenewRequest,
     15: UpgradeRequest,
     16: TrustRequest,
+    17: EndPauseRequest,
 }
 _REPLIES: dict[int, type] = {
     1: DiscoverReply,

@@ -152,6 +152,9 @@ class FakeClient:
             del self.items[key]
         return len(found)
 
+    def lock_pause_s(self) -> float:
+        return 0.0
+
     def finish_upgrade(self) -> int:
         self._fail()
         return 2

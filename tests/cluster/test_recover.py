@@ -1,5 +1,7 @@
 """`raftpi recover`: a cluster that has lost its majority continues from one node."""
 
+import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -79,3 +81,32 @@ def test_an_interrupted_recovery_is_not_started(three: LocalCluster) -> None:
     with pytest.raises(RaftpiError):
         three.start_node(1)
     assert "To finish it, run `sudo raftpi recover --new-cluster`" in Path(three.log(1)).read_text()
+
+
+def test_an_operator_ends_the_pause_that_another_directory_has_made_long(
+    three: LocalCluster, tmp_path, capfd
+) -> None:
+    backup = str(tmp_path / "keys.jsonl")
+    assert run(three, "backup", backup) == 0
+    with Client(three.endpoints(), timeout_s=20) as client, client.lock("job", ttl_s=86_400):
+        assert not client.end_lock_pause()
+    wait_until_whole(three)
+    for node_id in (1, 2, 3):
+        three.kill(node_id)
+    shutil.rmtree(three.node(1).data)
+    assert run(three, "restore", backup, "1") == 0
+    assert "grants locks 25.3h after its start" in capfd.readouterr().out
+    three.start_node(1)
+    with Client(three.endpoints(), timeout_s=20) as client:
+        assert 25 * 3600 < client.lock_pause_s() < 26 * 3600
+        assert main(["lock", "--dir", str(three.directory), "--wait", "0", "job", "true"]) == 4
+        assert "no lock is granted for another 25.3h" in capfd.readouterr().err
+        with ThreadPoolExecutor() as pool:
+            lock = client.lock("job", wait_s=20)
+            waiting = pool.submit(lock.acquire)
+            assert run(three, "locks", "--end-pause") == 0
+            assert capfd.readouterr().out == "locks are granted again\n"
+            waiting.result()
+        assert lock.token > 1 << 40
+        assert client.lock_pause_s() == 0
+        lock.release()

@@ -19,6 +19,7 @@ from raftpi.transport.client_protocol import (
     WATCH_LOCKS,
     CallerRole,
     CommandRequest,
+    EndPauseRequest,
     NotLeaderReply,
     RejectedReply,
     RenewRequest,
@@ -113,12 +114,16 @@ def test_a_lease_is_renewed_by_the_leader_only() -> None:
     assert reply.leader == front.node_id
 
 
-def test_raising_the_feature_level_needs_an_admin_key() -> None:
+@pytest.mark.parametrize(
+    ("kind", "what"),
+    [(UpgradeRequest, "raising the feature level"), (EndPauseRequest, "ending the pause of locks")],
+)
+def test_requests_of_an_operator_need_an_admin_key(kind, what) -> None:
     front = new_front(7)
-    request = UpgradeRequest(request_id=8)
+    request = kind(request_id=8)
     reply = front.call(request, standing=CallerRole.ORDINARY)
     assert isinstance(reply, RejectedReply)
-    assert reply.reason.startswith("raising the feature level needs an admin key")
+    assert reply.reason.startswith(f"{what} needs an admin key")
     for role in (CallerRole.ADMIN, CallerRole.LOCAL, CallerRole.OPEN):
         assert isinstance(front.call(request, standing=role), SuccessReply)
 

@@ -75,6 +75,7 @@ class FakeMachine:
     lease_count = 0
     lock_count = 0
     longest_ttl_ms = 0
+    all_locks_lease = 0
 
     def apply_extended(self, index: int, term: int, command: bytes) -> bytes:
         return b""

@@ -67,3 +67,9 @@ def add_locks(commands: "Commands") -> None:
     locks.add_argument(
         "prefix", metavar="PREFIX", nargs="?", default="", help="only locks that start with PREFIX"
     )
+    locks.add_argument(
+        "--end-pause",
+        action="store_true",
+        help="after a restore or recovery: grant locks now. Stop all programs first that may still "
+        "hold a lock of the old cluster",
+    )
