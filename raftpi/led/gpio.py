@@ -12,6 +12,7 @@ from gpiozero import RGBLED
 
 from raftpi.config.file import LedSection
 from raftpi.errors import ConfigurationError, StorageFailure, UsageError
+from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
 from raftpi.status_led import (
     CUT_OFF,
     ELECTION,
@@ -232,11 +233,25 @@ def pin_factory(environment: Mapping[str, str], section: LedSection) -> Any:
 
 def _lgpio_factory(section: LedSection) -> Any:
     try:
-        from gpiozero.pins.lgpio import LGPIOFactory
-
-        return LGPIOFactory()
+        return _factory_for_header()
     except Exception as error:  # as above
         raise StorageFailure(_explain(error, section)) from error
+
+
+def _factory_for_header() -> Any:
+    """Return gpiozero's lgpio factory for the GPIO chip of the 40-pin header."""
+    chip = header_chip(str(DEVICES))
+    if chip is None:
+        raise LookupError(f"no GPIO chip belongs to the 40-pin header (label {HEADER_LABEL}…)")
+    from gpiozero.pins.lgpio import LGPIOFactory, lgpio
+
+    # gpiozero 2.0 and 2.0.1 ignore the argument `chip`: they open 4 on a Pi 5, and otherwise 0.
+    open_chip = lgpio.gpiochip_open
+    lgpio.gpiochip_open = lambda _guess: open_chip(chip)
+    try:
+        return LGPIOFactory(chip=chip)
+    finally:
+        lgpio.gpiochip_open = open_chip
 
 
 def _explain(error: Exception, section: LedSection) -> str:
@@ -247,6 +262,6 @@ def _explain(error: Exception, section: LedSection) -> str:
             f"{pins} are in use by another program ({text}). If it is the LED service, stop it: "
             "sudo systemctl stop raftpi-led"
         )
-    if "permission" in text.lower() or "can not open gpiochip" in text.lower():
+    if isinstance(error, PermissionError) or "permission" in text.lower():
         return f"no permission to use {pins} ({text}): add your user to the group gpio, or use sudo"
     return f"cannot use the status LED on {pins}: {text}"

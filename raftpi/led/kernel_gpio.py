@@ -30,9 +30,10 @@ _REQUEST = struct.Struct(
     f"={_LINE_OFFSETS}I32sQI{_PADDING_WORDS}I" + "IIQQ" * _ATTRIBUTE_COUNT + f"II{_PADDING_WORDS}Ii"
 )
 
-# The label of the controller of the 40-pin header begins like this on every Raspberry Pi.
-_CONTROLLER = b"pinctrl-"
-_CHIP_NUMBERS = range(8)
+# The label of the chip of the 40-pin header begins like this on every Raspberry Pi:
+# pinctrl-bcm2835, pinctrl-bcm2711 or pinctrl-rp1. Its number depends on the kernel.
+HEADER_LABEL = "pinctrl-"
+DEVICES = "/dev"
 DEFAULT_PINS = (17, 27, 22)
 
 
@@ -64,15 +65,36 @@ def show_red(config_path: str, environment: "os._Environ[str]") -> None:
     if environment.get("GPIOZERO_PIN_FACTORY", "lgpio") not in ("lgpio", "rpigpio", "native"):
         return  # simulated pins, or those of another machine
     pins, is_anode = _read_pins(config_path)
-    chip_fd = _open_controller()
-    if chip_fd < 0:
-        return
     try:
-        held = HeldLines(_request(chip_fd, pins, is_anode))
+        number = header_chip(DEVICES)
+        if number is not None:
+            held = HeldLines(_request(f"{DEVICES}/gpiochip{number}", pins, is_anode))
     except OSError:
-        held = None  # another process uses the pins; gpiozero reports that later
-    finally:
-        os.close(chip_fd)
+        held = None  # no permission, or the pins are in use; the LED service reports that later
+
+
+def header_chip(devices: str) -> int | None:
+    """Return the number of the GPIO chip of the 40-pin header, or None if there is no such chip.
+
+    `devices` is the directory /dev. Raises PermissionError if the chip may be one of those that
+    this process must not open.
+    """
+    names = os.listdir(devices)  # noqa: PTH208  # pathlib takes 30 ms on a Pi Zero
+    endings = [name.removeprefix("gpiochip") for name in names if name.startswith("gpiochip")]
+    denied: PermissionError | None = None
+    for number in sorted(int(ending) for ending in endings if ending.isdecimal()):
+        try:
+            info = _ask(f"{devices}/gpiochip{number}", _GET_CHIPINFO, bytes(_CHIPINFO.size))
+        except PermissionError as error:
+            denied = error
+        except OSError:
+            continue  # not a GPIO chip, or a link to one that is gone
+        else:
+            if _CHIPINFO.unpack(info)[1].startswith(HEADER_LABEL.encode()):
+                return number
+    if denied is not None:
+        raise denied
+    return None
 
 
 def release() -> None:
@@ -94,26 +116,17 @@ def request_bytes(pins: tuple[int, int, int], is_anode: bool) -> bytes:
     )
 
 
-def _request(chip_fd: int, pins: tuple[int, int, int], is_anode: bool) -> int:
-    answer = fcntl.ioctl(chip_fd, _GET_LINE, request_bytes(pins, is_anode))
-    line_fd: int = _REQUEST.unpack(answer)[-1]
+def _request(chip: str, pins: tuple[int, int, int], is_anode: bool) -> int:
+    line_fd: int = _REQUEST.unpack(_ask(chip, _GET_LINE, request_bytes(pins, is_anode)))[-1]
     return line_fd
 
 
-def _open_controller() -> int:
-    for number in _CHIP_NUMBERS:
-        try:
-            fd = os.open(f"/dev/gpiochip{number}", os.O_RDWR | os.O_CLOEXEC)
-        except OSError:
-            continue
-        try:
-            _, label, _ = _CHIPINFO.unpack(fcntl.ioctl(fd, _GET_CHIPINFO, bytes(_CHIPINFO.size)))
-            if label.startswith(_CONTROLLER):
-                return fd
-        except OSError:
-            pass  # not a GPIO controller
+def _ask(chip: str, request: int, data: bytes) -> bytes:
+    fd = os.open(chip, os.O_RDWR | os.O_CLOEXEC)
+    try:
+        return fcntl.ioctl(fd, request, data)
+    finally:
         os.close(fd)
-    return -1
 
 
 def _read_pins(config_path: str) -> tuple[tuple[int, int, int], bool]:

@@ -15,6 +15,7 @@ from raftpi.errors import ConfigurationError, StorageFailure, UsageError
 from raftpi.led import gpio
 from raftpi.led.gpio import BEEP_US, Buzzer, LedDriver
 from raftpi.status_led import CUT_OFF, LEADER, MEMBER_SILENT, OFFLINE, LedState, Pattern
+from tests.led.fake_chips import BOARDS, FORBIDDEN, OTHER, answer_for_chips, create_chips
 
 PINS = (17, 27, 22)
 STATES = (
@@ -273,24 +274,40 @@ def test_pin_factories_that_gpiozero_finds_slowly_are_created_here() -> None:
         gpio.pin_factory({"GPIOZERO_PIN_FACTORY": "nonsense"}, section())
 
 
-class NoChip:
-    """lgpio on a machine whose GPIO chip cannot be opened."""
+def use_chips(labels: dict[int, str], devices: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_chips(devices, labels)
+    answer_for_chips(monkeypatch)
+    monkeypatch.setattr(gpio, "DEVICES", devices)
 
-    def __init__(self) -> None:
-        raise OSError("can not open gpiochip")
+
+@pytest.mark.parametrize("board", BOARDS)
+def test_lgpio_opens_the_chip_of_the_header(board, tmp_path, monkeypatch) -> None:
+    labels, number = BOARDS[board]
+    use_chips(labels, tmp_path, monkeypatch)
+    opened: list[int] = []
+    lgpio = SimpleNamespace(gpiochip_open=opened.append)
+
+    def factory(chip: int) -> None:
+        lgpio.gpiochip_open(4)  # gpiozero 2.0.1 on a Pi 5, whatever `chip` is
+
+    module = SimpleNamespace(LGPIOFactory=factory, lgpio=lgpio)
+    monkeypatch.setitem(sys.modules, "gpiozero.pins.lgpio", module)
+    gpio.pin_factory({"GPIOZERO_PIN_FACTORY": "lgpio"}, section())
+    lgpio.gpiochip_open(99)
+    assert opened == [number, 99]
 
 
 @pytest.mark.parametrize(
-    ("library", "text"),
+    ("label", "text"),
     [
-        (None, "cannot use the status LED on GPIO 17, 27 and 22"),
-        (SimpleNamespace(LGPIOFactory=NoChip), "no permission to use GPIO 17, 27 and 22"),
+        ("pinctrl-rp1", "^cannot use the status LED on GPIO 17, 27 and 22: .*lgpio"),
+        (OTHER, "^cannot use the status LED on GPIO 17, 27 and 22: no .* the 40-pin header"),
+        (FORBIDDEN, "^no permission to use GPIO 17, 27 and 22"),
     ],
-    ids=["not installed", "no chip"],
+    ids=["not installed", "no header", "no permission"],
 )
-def test_an_error_of_lgpio_names_the_pins(
-    library: object, text: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setitem(sys.modules, "gpiozero.pins.lgpio", library)
+def test_an_error_of_lgpio_names_pins_and_cause(label, text, tmp_path, monkeypatch) -> None:
+    use_chips({0: label}, tmp_path, monkeypatch)
+    monkeypatch.setitem(sys.modules, "gpiozero.pins.lgpio", None)
     with pytest.raises(StorageFailure, match=text):
         gpio.pin_factory({"GPIOZERO_PIN_FACTORY": "lgpio"}, section())

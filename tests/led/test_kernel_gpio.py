@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.led import kernel_gpio
+from tests.led.fake_chips import BOARDS, FORBIDDEN, OTHER, answer_for_chips, create_chips
 
 # Size and offsets of struct gpio_v2_line_request in <linux/gpio.h>, as a C compiler computes them.
 SIZE, CONSUMER, FLAGS, ATTRIBUTE_COUNT, FIRST_ATTRIBUTE, LINE_COUNT, FD = (
@@ -50,7 +51,7 @@ def test_simulated_pins_need_no_request(monkeypatch: pytest.MonkeyPatch, tmp_pat
 def test_a_machine_without_gpio_pins_is_no_error(tmp_path: Path) -> None:
     program = (
         "import os, sys; from raftpi.led import kernel_gpio; "
-        "kernel_gpio._CHIP_NUMBERS = range(900, 901); "
+        f"kernel_gpio.DEVICES = {str(tmp_path)!r}; "
         f"kernel_gpio.show_red({str(tmp_path)!r}, os.environ); "
         "assert kernel_gpio.held is None; kernel_gpio.release(); "
         "print(sorted({'gpiozero', 'zmq', 'argparse', 'raftpi.status_led'} & set(sys.modules)))"
@@ -86,3 +87,24 @@ def test_pins_can_be_released_twice() -> None:
     held.release()
     assert os.read(read_fd, 1) == b""
     os.close(read_fd)
+
+
+@pytest.mark.parametrize("board", BOARDS)
+def test_the_chip_of_the_header_is_found_by_its_label(board, tmp_path, monkeypatch) -> None:
+    labels, number = BOARDS[board]
+    create_chips(tmp_path, labels)
+    (tmp_path / "gpiochip7").symlink_to("gone")
+    (tmp_path / "gpiochip-header").touch()
+    answer_for_chips(monkeypatch)
+    assert kernel_gpio.header_chip(str(tmp_path)) == number
+
+
+def test_a_forbidden_chip_matters_only_if_it_may_be_the_header(tmp_path, monkeypatch) -> None:
+    answer_for_chips(monkeypatch)
+    create_chips(tmp_path, {0: OTHER})
+    assert kernel_gpio.header_chip(str(tmp_path)) is None
+    create_chips(tmp_path, {1: FORBIDDEN})
+    with pytest.raises(PermissionError):
+        kernel_gpio.header_chip(str(tmp_path))
+    create_chips(tmp_path, {2: "pinctrl-rp1"})
+    assert kernel_gpio.header_chip(str(tmp_path)) == 2
