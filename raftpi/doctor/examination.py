@@ -37,7 +37,7 @@ from raftpi.doctor.network import (
     wifi_interfaces,
     worst_delay_us,
 )
-from raftpi.doctor.software import check_configuration, check_keys, check_packages
+from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
 from raftpi.raft.configuration import PROFILES, Timing
 
 
@@ -71,7 +71,7 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += [sync_result, space, check_health(data, board), *check_set_aside(data)]
         network = _check_network(config, config_path, board)
     results += [check_clock(board), *check_wifi(board, network.interfaces), check_power(board)]
-    results += [check_watchdog(board), check_gpio(board)]
+    results += [check_watchdog(board), check_journal(board), check_gpio(board)]
     if config is not None:
         results += check_keys(config, config_path, board)
         results += check_host_names(config, board)

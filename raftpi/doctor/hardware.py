@@ -4,23 +4,34 @@ import re
 from collections.abc import Callable
 
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
 
 ASK_SYSTEMD = ("systemctl", "show", "--value")
 
 # --- clock ----------------------------------------------------------------------------------
 
 CLOCK_NAME = "clock"
-CLOCK_NOTE = "raftpi does not depend on the date; a wrong date only affects the journal"
+CLOCK_NOTE = "raftpi does not depend on the date; it appears in the journal and in names of backups"
+# A cell has 3 V. An empty connector measures 0 or nearly 0.
+BATTERY_MIN_UV = 1_000_000
 
 
 def check_clock(board: HostSystem) -> CheckResult:
     """Check whether the board has a battery-backed clock, and whether its time is synchronised."""
-    has_battery = any(name.startswith("rtc") for name in board.names("sys/class/rtc"))
+    has_battery = any(_has_battery(board, name) for name in board.names("sys/class/rtc"))
     answer = board.run(["timedatectl", "show", "--property=NTPSynchronized", "--value"])
     is_synchronised = {"yes": True, "no": False}.get(answer or "")
     if is_synchronised is None and board.exists("run/systemd/timesync/synchronized"):
         is_synchronised = True
     return judge_clock(has_battery=has_battery, is_synchronised=is_synchronised)
+
+
+def _has_battery(board: HostSystem, clock: str) -> bool:
+    # A Pi 5 has a clock also without a battery. Its driver (rtc-rpi.c) reports the voltage.
+    voltage_uv = board.read(f"sys/class/rtc/{clock}/battery_voltage")
+    if voltage_uv is None:
+        return not (board.read(f"sys/class/rtc/{clock}/name") or "").startswith("rpi-rtc")
+    return voltage_uv.isdecimal() and int(voltage_uv) >= BATTERY_MIN_UV
 
 
 def judge_clock(*, has_battery: bool, is_synchronised: bool | None) -> CheckResult:
@@ -42,12 +53,24 @@ GPIO_PACKAGES = {"gpiozero": "python3-gpiozero", "lgpio": "python3-lgpio"}
 def check_gpio(board: HostSystem) -> CheckResult:
     """Check whether the service `raftpi-led` can use the GPIO pins."""
     chips = [name for name in board.names("dev") if name.startswith("gpiochip")]
+    is_header: bool | None
+    try:
+        number = header_chip(str(board.root / "dev"))
+        is_header = number is not None
+        chips = [f"gpiochip{number}"] if is_header else chips
+    except OSError:
+        is_header = None
     groups = _groups(board.read("etc/group") or "")
-    chip_gid = (board.root / "dev" / chips[0]).stat().st_gid if chips else -1
+    chip_gid = -1
+    if chips and board.exists(f"dev/{chips[0]}"):
+        chip_gid = (board.root / "dev" / chips[0]).stat().st_gid
+    state = board.run([*ASK_SYSTEMD, "--property=ActiveState", LED_UNIT])
     gid, members = groups.get(GPIO_GROUP, (-1, ()))
     unit = board.run([*ASK_SYSTEMD, "--property=SupplementaryGroups", LED_UNIT])
     return judge_gpio(
         chips=chips,
+        is_header=is_header,
+        is_stopped=state not in (None, "active"),
         is_pi=board.is_pi,
         chip_has_group=bool(chips) and chip_gid == gid,
         led_has_group=LED_UNIT in members or GPIO_GROUP in (unit or "").split(),
@@ -59,6 +82,8 @@ def check_gpio(board: HostSystem) -> CheckResult:
 def judge_gpio(
     *,
     chips: list[str],
+    is_header: bool | None,
+    is_stopped: bool,
     is_pi: bool,
     chip_has_group: bool,
     led_has_group: bool,
@@ -68,13 +93,18 @@ def judge_gpio(
     """Evaluate the access to the pins. `missing` are the Python modules that are not installed.
 
     `chip_has_group` and `led_has_group` tell whether the device and the service belong to the group
-    `gpio`. `is_disabled`: the service is disabled, because the board has no LED.
+    `gpio`. `is_disabled`: the service is disabled, because the board has no LED. `is_header`:
+    `chips` is the chip of the 40-pin header (None: this user may not ask).
     """
     if is_disabled:
         return ok(GPIO_NAME, f"not checked, because {LED_UNIT}.service is disabled")
     if not chips:
         text = "no /dev/gpiochip*: this machine cannot control an LED"
         return unknown(GPIO_NAME, text) if is_pi else ok(GPIO_NAME, text)
+    if is_header is False:
+        text = f"none of {', '.join(chips)} belongs to the 40-pin header (label {HEADER_LABEL}…)"
+        remedy = "look for errors of the GPIO driver: journalctl -k | grep -i pinctrl"
+        return problem(GPIO_NAME, text, remedy) if is_pi else ok(GPIO_NAME, text)
     if missing:
         names = " and ".join(missing)
         packages = " ".join(GPIO_PACKAGES[name] for name in missing)
@@ -98,7 +128,12 @@ def judge_gpio(
             f"{LED_UNIT}.service is not in the group {GPIO_GROUP}, so the status LED stays dark",
             f"install {LED_UNIT}.service, or run: sudo usermod -aG {GPIO_GROUP} {LED_UNIT}",
         )
-    return ok(GPIO_NAME, f"{', '.join(chips)}; gpiozero and lgpio are installed")
+    if is_stopped:
+        text = f"{LED_UNIT}.service does not run, so the status LED does not show the state"
+        return advice(GPIO_NAME, text, f"the reason is in: journalctl -u {LED_UNIT} -n 20")
+    if is_header is None:
+        return unknown(GPIO_NAME, "the GPIO chips cannot be read", "run this with sudo")
+    return ok(GPIO_NAME, f"{chips[0]}; gpiozero and lgpio are installed")
 
 
 def _groups(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
@@ -213,8 +248,9 @@ def judge_processor(time_us: int) -> CheckResult:
 # --- watchdog -------------------------------------------------------------------------------
 
 WATCHDOG_NAME = "watchdog"
+# The file and the time of the playbook, so that neither overrides the other.
 WATCHDOG_REMEDY = (
-    "write RuntimeWatchdogSec=10 below [Manager] in /etc/systemd/system.conf.d/watchdog.conf, "
+    "write RuntimeWatchdogSec=14s below [Manager] in /etc/systemd/system.conf.d/raftpi.conf, "
     "then run: sudo systemctl daemon-reexec"
 )
 _UNITS_S = {

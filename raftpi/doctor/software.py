@@ -265,3 +265,25 @@ def _owner(path: Path) -> int | None:
         return path.stat().st_uid
     except OSError:
         return None
+
+
+# --- journal --------------------------------------------------------------------------------
+
+JOURNAL_NAME = "journal"
+
+
+def check_journal(board: HostSystem) -> CheckResult:
+    """Report whether the journal is still there after a restart. Both is fine.
+
+    journald removes its directory in /run when it begins to write to the disk.
+    """
+    machine = board.read("etc/machine-id")
+    if machine and machine in board.names("run/log/journal"):
+        text = (
+            "in memory: this spares the SD card, but a restart deletes it. To keep it, see "
+            '"Journal" in docs/OPERATIONS.md'
+        )
+        return ok(JOURNAL_NAME, text)
+    if machine and machine in board.names("var/log/journal"):
+        return ok(JOURNAL_NAME, "on the disk: it is still there after a restart")
+    return ok(JOURNAL_NAME, "this machine has no journal of systemd")

@@ -25,7 +25,7 @@ from tests.doctor.fake_board import fake_board
 
 ALWAYS = [
     *("configuration", "Python", "processor", "clock", "Wi-Fi power save", "power supply"),
-    *("watchdog", "GPIO"),
+    *("watchdog", "journal", "GPIO"),
 ]
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -17,7 +18,9 @@ from raftpi.doctor.hardware import (
     measure_processor_us,
     parse_span_s,
 )
+from tests import ROOT
 from tests.doctor.fake_board import fake_board
+from tests.led.fake_chips import BOARDS, FORBIDDEN, OTHER, answer_for_chips, create_chips
 
 # --- clock ----------------------------------------------------------------------------------
 
@@ -41,6 +44,17 @@ def test_a_clock_that_is_not_synchronised_is_ok(tmp_path: Path) -> None:
     assert "does not depend on the date" in found.text
 
 
+@pytest.mark.parametrize(
+    ("voltage_uv", "has_battery"), [("0", False), ("4273", False), (None, False), ("2964099", True)]
+)
+def test_the_clock_of_a_pi_5_may_have_no_battery(tmp_path, voltage_uv, has_battery) -> None:
+    files = {"sys/class/rtc/rtc0/name": "rpi-rtc soc:rpi_rtc"}
+    if voltage_uv is not None:
+        files["sys/class/rtc/rtc0/battery_voltage"] = voltage_uv
+    found = check_clock(fake_board(tmp_path, commands={ASK_CLOCK: "yes"}, files=files))
+    assert found.text.startswith("battery-backed" if has_battery else "no battery-backed")
+
+
 def test_without_timedatectl_a_file_of_systemd_is_used(tmp_path: Path) -> None:
     mark = {"run/systemd/timesync/synchronized": ""}
     assert check_clock(fake_board(tmp_path / "a", files=mark)).severity is Severity.OK
@@ -51,6 +65,12 @@ def test_without_timedatectl_a_file_of_systemd_is_used(tmp_path: Path) -> None:
 
 ASK_GROUPS = "systemctl show --value --property=SupplementaryGroups raftpi-led"
 ASK_STATE = "systemctl show --value --property=UnitFileState raftpi-led"
+ASK_ACTIVE = "systemctl show --value --property=ActiveState raftpi-led"
+
+
+@pytest.fixture(autouse=True)
+def chips(monkeypatch: pytest.MonkeyPatch) -> None:
+    answer_for_chips(monkeypatch)
 
 
 def gpio_result(
@@ -61,24 +81,41 @@ def gpio_result(
     gid: int | None = None,
     unit: str = "",
     state: str = "enabled",
+    active: str = "active",
+    labels: dict[int, str] = BOARDS["Pi 4"][0],
     is_pi: bool = True,
 ) -> CheckResult:
     gid = os.getegid() if gid is None else gid
+    create_chips(tmp_path / "dev", labels)
     files = {
-        "dev/gpiochip0": "",
         "dev/gpiomem": "",
         "etc/group": f"root:x:0:\nnonsense\ngpio:x:{gid}:{members}\n",
     }
-    commands = {ASK_GROUPS: unit, ASK_STATE: state}
+    commands = {ASK_GROUPS: unit, ASK_STATE: state, ASK_ACTIVE: active}
     return check_gpio(
         fake_board(tmp_path, files=files, modules=modules, commands=commands, is_pi=is_pi)
     )
 
 
-def test_a_prepared_board_is_ok(tmp_path: Path) -> None:
-    finding = gpio_result(tmp_path)
+@pytest.mark.parametrize("board", BOARDS)
+def test_a_prepared_board_is_ok(tmp_path: Path, board: str) -> None:
+    labels, number = BOARDS[board]
+    finding = gpio_result(tmp_path, labels=labels)
     assert finding.severity is Severity.OK
-    assert finding.text.startswith("gpiochip0;")
+    assert finding.text.startswith(f"gpiochip{number};")
+
+
+def test_without_the_chip_of_the_header_a_pi_is_not_ok(tmp_path: Path) -> None:
+    assert gpio_result(tmp_path / "a", labels={11: OTHER}).severity is Severity.PROBLEM
+    assert gpio_result(tmp_path / "b", labels={0: OTHER}, is_pi=False).severity is Severity.OK
+    assert gpio_result(tmp_path / "c", labels={0: FORBIDDEN}).severity is Severity.UNKNOWN
+
+
+@pytest.mark.parametrize("active", ["activating", "failed", "inactive"])
+def test_an_led_service_that_does_not_run_is_not_ok(tmp_path: Path, active: str) -> None:
+    finding = gpio_result(tmp_path, active=active)
+    assert finding.severity is Severity.ADVICE
+    assert "journalctl -u raftpi-led" in finding.remedy
 
 
 def test_the_group_may_come_from_the_systemd_unit(tmp_path: Path) -> None:
@@ -229,14 +266,21 @@ def test_a_time_that_the_kernel_rejects_gets_advice(tmp_path: Path) -> None:
     finding = watchdog_result(tmp_path, "1min", last_ping="")
     assert finding.severity is Severity.ADVICE
     assert "did not accept the configured time of 60 s" in finding.text
-    assert "RuntimeWatchdogSec=10" in finding.remedy
+    assert "RuntimeWatchdogSec=14s" in finding.remedy
 
 
 @pytest.mark.parametrize("answer", ["0", "infinity"])
 def test_a_watchdog_that_is_off_gets_advice(tmp_path: Path, answer: str) -> None:
     finding = watchdog_result(tmp_path, answer)
     assert finding.severity is Severity.ADVICE
-    assert "RuntimeWatchdogSec=10" in finding.remedy
+    assert "RuntimeWatchdogSec=14s" in finding.remedy
+
+
+def test_the_remedy_has_the_file_and_the_time_of_the_playbook(tmp_path: Path) -> None:
+    role = ROOT / "ansible/roles/raftpi"
+    time_s, path = re.findall(r"=(\d+)s .* (/etc/\S+),", watchdog_result(tmp_path, "0").remedy)[0]
+    assert f"raftpi_watchdog_s: {time_s}\n" in (role / "defaults/main.yml").read_text()
+    assert f"dest: {path}\n" in (role / "tasks/board.yml").read_text()
 
 
 def test_without_systemd_the_watchdog_is_unknown(tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ from raftpi.doctor.finding import CheckResult, Severity
 from raftpi.doctor.software import (
     board_client_key,
     check_configuration,
+    check_journal,
     check_keys,
     check_packages,
     judge_packages,
@@ -248,3 +249,13 @@ def test_missing_keys_are_only_ok_on_the_loopback_interface(tmp_path: Path) -> N
     config = config_in(tmp_path, security="insecure_network = true", host="10.0.0.1")
     [finding] = check_keys(config, path, board)
     assert finding.severity is Severity.PROBLEM
+
+
+@pytest.mark.parametrize(
+    ("places", "told"),
+    [(["run"], "in memory"), (["run", "var"], "in memory"), (["var"], "on the disk"), ([], "this")],
+)
+def test_the_place_of_the_journal_is_reported(tmp_path, places, told) -> None:
+    files = {f"{place}/log/journal/abc/system.journal": "" for place in places}
+    found = check_journal(fake_board(tmp_path, files=files | {"etc/machine-id": "abc\n"}))
+    assert (found.severity, found.text.startswith(told)) == (Severity.OK, True)
