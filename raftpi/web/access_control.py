@@ -131,7 +131,9 @@ class AccessControl:
                     "warning",
                     client,
                 )
-            await _send(answer, send_with_headers, detail=str(answer) if "role" in state else "")
+            # Without a token, a client learns only what its own headers have caused.
+            is_told = "role" in state or answer.status in (403, 421)
+            await _send(answer, send_with_headers, detail=str(answer) if is_told else "")
             return
         if method not in READ_METHODS and (status >= 400 or not RENEWAL.fullmatch(path)):
             user = state["user"] or client
@@ -148,8 +150,12 @@ class AccessControl:
             remedy = "if this is a name of the board, set it as `web` in its [[member]]"
             raise GuardResponse(421, f"unknown host name {host!r}; {remedy}")
         if scope["path"] != HEALTH and is_cross_site(scope["method"], headers, scope):
-            site = headers.get(b"origin", b"unknown")
-            raise GuardResponse(403, f"sent by a page of another website: {site!r}")
+            site = headers.get(b"origin", b"unknown").decode("latin-1")
+            raise GuardResponse(
+                403,
+                f"sent by a page of another website: Origin is {site!r}, Host is {host!r}. "
+                "A proxy must pass Host on unchanged (nginx: proxy_set_header Host $http_host)",
+            )
 
     async def _identify(
         self, scope: Scope, headers: Mapping[bytes, bytes], receive: Receive

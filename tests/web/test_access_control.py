@@ -238,6 +238,18 @@ def test_other_sites_may_only_link_to_the_gateway(
     assert len(application.requests) == (status == 200)
 
 
+@pytest.mark.parametrize(
+    ("headers", "status", "told"),
+    [
+        (HERE | {"origin": "http://pi1.local"}, 403, b"Origin is 'http://pi1.local', Host is '127"),
+        ({"host": "proxy.example"}, 421, b"unknown host name 'proxy.example'; if this is a name"),
+    ],
+)
+def test_a_wrong_origin_or_host_is_named_before_the_login(protected, headers, status, told) -> None:
+    reply = protected.ask("POST", "/login", headers=headers)
+    assert (reply.status, told in reply.body) == (status, True)
+
+
 def test_every_response_has_the_security_headers(
     local: AccessControl, application: RecordingApplication
 ) -> None:
