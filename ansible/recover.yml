@@ -1,7 +1,7 @@
 ---
 # For a cluster that has lost most of its boards for good: shows what the others hold. With the names
 # of the lost ones, it makes a new cluster from the best data, and the others join it.
-#   ansible-playbook recover.yml [-e raftpi_lost=pi2,pi3] [--check]
+#   ansible-playbook recover.yml [-e raftpi_lost=pi2,pi3] [-e raftpi_before_failed_entry=true] [--check]
 - name: Recover a cluster without a majority
   hosts: raftpi
   gather_facts: false

@@ -193,6 +193,20 @@ def test_boards_with_new_sd_cards_have_lost_their_data_too() -> None:
     assert (found["lost"], found["state"]) == (["pi2", "pi3"], "lost")
 
 
+@pytest.mark.parametrize("voters", [ALL, ("pi1",)])
+def test_an_entry_that_cannot_be_applied_needs_a_new_cluster_and_consent(voters) -> None:
+    held = holds(9, *voters)
+    held["directories"][0]["failed_entry"] = {"index": 8, "lost_count": 2, "reason": "a bug"}
+    hostvars = {
+        board["host"]: {"_raftpi_reached": {"stdout": json.dumps(held)}} for board in BOARDS
+    }
+    found = plugin.remains(BOARDS, hostvars)
+    assert found["state"] == "failed"
+    assert found["lines"][0].endswith("8 cannot be applied (a bug), entries that would be lost: 2")
+    found = plugin.remains(BOARDS, hostvars, before_failed_entry=True)
+    assert (found["state"], found["lost"]) == ("lost", [])
+
+
 def test_there_is_no_new_cluster_without_need_or_data() -> None:
     assert remains(h1=holds(9, *ALL), h3=holds(9, *ALL))["state"] == "stopped"
     leader = {"running": [{"node": "pi1", "role": "leader"}]}

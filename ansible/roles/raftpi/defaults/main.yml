@@ -77,9 +77,13 @@ raftpi_gateway: ""
 raftpi_dns: []
 # The interface for the fixed address. "" selects the one with ansible_host.
 raftpi_interface: ""
-# Let the hardware watchdog reset the board if its system hangs. This needs /dev/watchdog.
+# Let the hardware watchdog reset the board if its system hangs. This needs /dev/watchdog. false
+# leaves the setting of the system: Raspberry Pi OS 13 has it on, with one minute.
 raftpi_watchdog: true
 raftpi_watchdog_s: 14
+# Keep up to 50 MB of the journal on the SD card. false leaves the setting of the system: Raspberry
+# Pi OS keeps it in memory, until the next restart.
+raftpi_keep_journal: false
 
 # --- this playbook ---
 # How long a started board may take until it follows a leader and has received what it missed. After
@@ -104,6 +108,8 @@ raftpi_new_keys: false
 raftpi_verb: ""
 # recover.yml, restore.yml: names of the boards that are lost for good, and stay off.
 raftpi_lost: ""
+# recover.yml: if an entry cannot be applied, go on from the state before it, and lose the rest.
+raftpi_before_failed_entry: false
 # restore.yml: a backup on this computer, and whether it may replace all keys of the cluster.
 raftpi_backup_file: ""
 raftpi_replace_all_keys: false

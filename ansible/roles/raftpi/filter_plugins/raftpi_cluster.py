@@ -105,7 +105,7 @@ def has_leader(output):
     return _leader(_nodes(output)) is not None
 
 
-def remains(boards, hostvars):
+def remains(boards, hostvars, before_failed_entry=False):
     """Return what is left of a cluster that may have lost its majority.
 
     Each board has stored the output of `raftpi recover --json` in _raftpi_reached. `best` is the
@@ -113,6 +113,7 @@ def remains(boards, hostvars):
     `lost` those of them that are off or have no data. `lines` says what each board holds. `state`:
 
     - empty: no board has data that can be read
+    - failed: the best data has an entry that cannot be applied; `lost` with `before_failed_entry`
     - works: there is a leader, or the best board needs no others
     - stopped: enough boards have data for a majority
     - lost: only a new cluster can help
@@ -131,6 +132,11 @@ def remains(boards, hostvars):
             lines.append(f"{one['name']}: no data that can be read ({reason})")
             continue
         damage = f", and is damaged: {found['damage']}" if found["damage"] else ""
+        if failed := found.get("failed_entry"):
+            damage += (
+                f"; entry {failed['index']} cannot be applied ({failed['reason']}), entries that "
+                f"would be lost: {failed['lost_count']}"
+            )
         lines.append(
             f"{one['name']}: {found['keys']} keys, ends with entry {found['last_index']} of term "
             f"{found['last_term']}{damage}"
@@ -144,7 +150,9 @@ def remains(boards, hostvars):
     )
     others = [name for name in best["voters"] if name != best["name"]]
     lost = [name for name in others if name not in [one["name"] for one in held]]
-    if not others or "leader" in [node["role"] for node in running]:
+    if best.get("failed_entry"):
+        state = "lost" if before_failed_entry else "failed"
+    elif not others or "leader" in [node["role"] for node in running]:
         state = "works"
     else:
         state = "lost" if 2 * len(lost) >= len(best["voters"]) else "stopped"

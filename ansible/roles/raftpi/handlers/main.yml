@@ -12,3 +12,14 @@
 - name: Start the hardware watchdog
   ansible.builtin.systemd_service:
     daemon_reexec: true
+
+- name: Restart the journal
+  ansible.builtin.systemd_service:
+    name: systemd-journald
+    state: restarted
+  listen: Move the journal
+
+- name: Write the journal from memory to its place
+  ansible.builtin.command: journalctl --flush
+  changed_when: true
+  listen: Move the journal

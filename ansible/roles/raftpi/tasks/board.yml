@@ -49,6 +49,43 @@
   when: raftpi_watchdog | bool and raftpi_survey.has_watchdog
   notify: Start the hardware watchdog
 
+- name: Leave the hardware watchdog to the system
+  ansible.builtin.file:
+    path: /etc/systemd/system.conf.d/raftpi.conf
+    state: absent
+  when: not raftpi_watchdog | bool
+  notify: Start the hardware watchdog
+
+- name: Create the directory for settings of the journal
+  ansible.builtin.file:
+    path: /etc/systemd/journald.conf.d
+    state: directory
+    owner: root
+    group: root
+    mode: "0755"
+  when: raftpi_keep_journal | bool
+
+# The name must come after 40-rpi-volatile-storage.conf of Raspberry Pi OS.
+- name: Keep the journal on the SD card
+  ansible.builtin.copy:
+    content: |
+      [Journal]
+      Storage=persistent
+      SystemMaxUse=50M
+    dest: /etc/systemd/journald.conf.d/raftpi.conf
+    owner: root
+    group: root
+    mode: "0644"
+  when: raftpi_keep_journal | bool
+  notify: Move the journal
+
+- name: Leave the place of the journal to the system
+  ansible.builtin.file:
+    path: /etc/systemd/journald.conf.d/raftpi.conf
+    state: absent
+  when: not raftpi_keep_journal | bool
+  notify: Move the journal
+
 # [all] ends a conditional section before these lines. Installed boards have this marker, so it must
 # not change.
 - name: Make the LED red from power-on

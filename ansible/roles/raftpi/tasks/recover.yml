@@ -11,7 +11,7 @@
 
 - name: Determine which board has the best data
   ansible.builtin.set_fact:
-    raftpi_rest: "{{ raftpi_members | raftpi_remains(hostvars) }}"
+    raftpi_rest: "{{ raftpi_members | raftpi_remains(hostvars, raftpi_before_failed_entry | bool) }}"
 
 - name: Determine which lost boards were not named
   ansible.builtin.set_fact:
@@ -29,6 +29,15 @@
     quiet: true
   run_once: true
 
+- name: Check that all entries can be applied
+  ansible.builtin.assert:
+    that: raftpi_rest.state != "failed"
+    fail_msg: >-
+      An entry cannot be applied. Nothing was changed. Install a later release, or add -e raftpi_before_failed_entry=true
+      to use the state before it: then it and all later entries are lost
+    quiet: true
+  run_once: true
+
 - name: Print that there is no need for a new cluster
   ansible.builtin.debug:
     msg: "Nothing was changed. Most boards have their data, so nothing is lost: start them with start.yml"
@@ -40,7 +49,8 @@
     msg: >-
       Nothing was changed. If {{ raftpi_rest.lost | join(' or ') }} can still start, start them, and nothing is lost. If
       not, make a new cluster from the data of {{ raftpi_rest.best.name }}. What the others confirmed later is lost, and
-      they must stay off: ansible-playbook recover.yml -e raftpi_lost={{ raftpi_rest.lost | join(',') }}
+      they must stay off: ansible-playbook recover.yml -e raftpi_lost={{ raftpi_rest.lost | join(',') }}{{
+      ' -e raftpi_before_failed_entry=true' if raftpi_before_failed_entry | bool else '' }}
   when: raftpi_rest.state == "lost" and raftpi_unnamed != []
   run_once: true
 
@@ -68,7 +78,10 @@
 
     - name: Make a new cluster from the best data
       ansible.builtin.command:
-        argv: "{{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster', '--lost'] + raftpi_rest.others }}"
+        argv: >-
+          {{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster']
+          + (['--before-failed-entry'] if raftpi_before_failed_entry | bool else [])
+          + (['--lost'] + raftpi_rest.others if raftpi_rest.others else []) }}
       changed_when: true
       when: inventory_hostname == raftpi_rest.best.host
 

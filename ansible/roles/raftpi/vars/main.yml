@@ -54,6 +54,7 @@ raftpi_status_command: /usr/local/bin/raftpi status --json --timeout {{ raftpi_s
 raftpi_installed_paths:
   - /etc/avahi/services/raftpi.service
   - /etc/NetworkManager/conf.d/raftpi.conf
+  - /etc/systemd/journald.conf.d/raftpi.conf
   - /etc/systemd/system.conf.d/raftpi.conf
   - /usr/lib/sysusers.d/raftpi.conf
   - /usr/lib/tmpfiles.d/raftpi.conf
