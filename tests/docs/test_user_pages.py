@@ -39,6 +39,7 @@ READERS_FILES = {"inventory.yml"}
 READERS_PATHS = {
     "/opt/raftpi/releases/manual",
     "/etc/raftpi/web.pem",
+    "/etc/sudoers.d/010_anna-nopasswd",
     "/etc/raftpi/web.key",
     "/etc/systemd/system/address.service",
     "/var/lib/raftpi-backup/raftpi-20261222T035932Z.jsonl.gz",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 def promtool(*words: str | Path, text: str | None = None) -> str:
     """Run promtool and return its output. Raises AssertionError if it finds a problem."""
-    # scripts/promtool.sh installs it beside Python if it is not on the path.
+    # `make metrics-environment` puts it beside Python if it is not on the path.
     program = shutil.which("promtool") or Path(sys.executable).parent / "promtool"
     done = subprocess.run(
         [program, *words],
