@@ -108,6 +108,10 @@ raftpi_new_keys: false
 raftpi_verb: ""
 # recover.yml, restore.yml: names of the boards that are lost for good, and stay off.
 raftpi_lost: ""
+# recover.yml, restore.yml: what you know of the old cluster, as --min-revision and --longest-ttl of
+# `raftpi restore`: a late revision or lock token, and the longest time to live of a lock. 0: unknown.
+raftpi_min_revision: 0
+raftpi_longest_ttl_s: 0
 # recover.yml: if an entry cannot be applied, go on from the state before it, and lose the rest.
 raftpi_before_failed_entry: false
 # restore.yml: a backup on this computer, and whether it may replace all keys of the cluster.

@@ -79,7 +79,7 @@
     - name: Make a new cluster from the best data
       ansible.builtin.command:
         argv: >-
-          {{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster']
+          {{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster'] + raftpi_bounds
           + (['--before-failed-entry'] if raftpi_before_failed_entry | bool else [])
           + (['--lost'] + raftpi_rest.others if raftpi_rest.others else []) }}
       changed_when: true

@@ -67,7 +67,7 @@
 
     - name: Make a new cluster from the backup
       ansible.builtin.command:
-        argv: "{{ ['/usr/local/bin/raftpi', 'restore', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start'] }}"
+        argv: "{{ ['/usr/local/bin/raftpi', 'restore', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start'] + raftpi_bounds }}"
       register: raftpi_restoring
       changed_when: true
       failed_when: false

@@ -50,6 +50,11 @@ raftpi_settings: "{{ raftpi_core_settings | combine(raftpi_extra_settings, recur
 raftpi_new_command: /usr/bin/env PYTHONPATH={{ raftpi_release_directory }} /usr/bin/python3 -m raftpi
 raftpi_status_command: /usr/local/bin/raftpi status --json --timeout {{ raftpi_status_timeout_s }}
 
+# Options for the commands that make a new cluster. They refuse a wrong value.
+raftpi_bounds: >-
+  {{ (['--min-revision', raftpi_min_revision | string] if raftpi_min_revision not in [0, '0'] else [])
+  + (['--longest-ttl', raftpi_longest_ttl_s | string] if raftpi_longest_ttl_s not in [0, '0'] else []) }}
+
 # What uninstall.yml deletes, apart from the systemd units and the data. Backups stay.
 raftpi_installed_paths:
   - /etc/avahi/services/raftpi.service
