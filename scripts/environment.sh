@@ -43,7 +43,7 @@ need_packages() {
 
 # Print the interpreter to use: PYTHON, or the first one in PATH that is new enough.
 find_python() {
-    for candidate in ${PYTHON:-python3 python3.13 python3.12 python3.11}; do
+    for candidate in ${PYTHON:-python3 python3.14 python3.13 python3.12 python3.11}; do
         if is_new_enough "$candidate"; then
             printf '%s\n' "$candidate"
             return

@@ -8,6 +8,7 @@ import os
 import sys
 from collections.abc import Sequence
 
+from raftpi.cli.other_systems import is_linux, needs_linux
 from raftpi.errors import ConfigurationError, RaftpiError
 
 # The exit codes that a shell reports for a program that SIGINT or SIGPIPE ended.
@@ -54,7 +55,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _run(words: list[str]) -> int:
     as_json = _wants_json(words)
     try:
-        if _is_daemon(words):
+        if _is_daemon(words) and is_linux():
             from raftpi.daemon.main import run
 
             return run(words[2], check=False)
@@ -71,6 +72,11 @@ def _run(words: list[str]) -> int:
         return finished.code if isinstance(finished.code, int) else 0
     except RaftpiError as error:
         return _report(error, as_json=as_json)
+    except (AttributeError, ImportError, NotImplementedError):
+        # That is how Python reports a module or a system call that this system does not have.
+        if is_linux():
+            raise
+        return _report(needs_linux(), as_json=as_json)
 
 
 def _discard_output() -> None:

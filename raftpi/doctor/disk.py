@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.storage.real_disk import SYNC_FLAG
 
 NO_DIRECTORY_REMEDY = "start raftpi once: it creates its data directory"
 
@@ -172,7 +173,9 @@ def measure_syncs(directory: Path, clock_us: Callable[[], int]) -> Latencies:
         for number in range(SYNC_COUNT):
             sector[:] = bytes([number + 1]) * SECTOR_BYTES
             before_us = clock_us()
-            os.pwritev(fd, (sector,), number * SECTOR_BYTES, os.RWF_DSYNC)
+            os.pwritev(fd, (sector,), number * SECTOR_BYTES, SYNC_FLAG)
+            if not SYNC_FLAG:
+                os.fdatasync(fd)
             after_us = clock_us()
             times_us.append(after_us - before_us)
             if after_us > until_us:

@@ -15,9 +15,11 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from raftpi.errors import RaftpiError, UsageError
+from raftpi.local_cluster import pidfd
 
 # The subcommands of raftpi that run as processes of a cluster.
 NODE, WEB = "node", "web"
@@ -38,6 +40,7 @@ USUAL_EPHEMERAL_START = 32_768
 ATTEMPT_COUNT = 200
 RESERVATION_COUNT = 12
 _reservations: list[int] = []
+_SETSID = "import os, sys; os.setsid(); os.execv(sys.argv[1], sys.argv[1:])"
 
 
 class ClusterMismatch(UsageError):
@@ -94,16 +97,17 @@ def spawn(command: Sequence[str], log: Path) -> int:
     ]
     # An inherited descriptor would keep another program's pipe open while the daemon runs.
     actions += [(os.POSIX_SPAWN_CLOSE, descriptor) for descriptor in _inheritable_descriptors()]
+    start = partial(
+        os.posix_spawn,
+        file_actions=actions,
+        setsigmask=(),
+        setsigdef=(signal.SIGPIPE, signal.SIGINT, signal.SIGHUP),
+    )
     try:
-        pid = os.posix_spawn(
-            command[0],
-            list(command),
-            _environment(),
-            file_actions=actions,
-            setsid=True,
-            setsigmask=(),
-            setsigdef=(signal.SIGPIPE, signal.SIGINT, signal.SIGHUP),
-        )
+        pid = start(command[0], list(command), _environment(), setsid=True)
+    except NotImplementedError:
+        # This Python was built for an old C library, like that of conda.
+        pid = start(sys.executable, [sys.executable, "-ISc", _SETSID, *command], _environment())
     finally:
         os.close(output)
     with _children_lock:
@@ -154,14 +158,14 @@ def send(
     if pid is None:
         return False
     try:
-        handle = os.pidfd_open(pid)
+        handle = pidfd.open_process(pid)
     except ProcessLookupError:
         return False
     try:
         if not is_running(pid, config, command):
             return False
         try:
-            signal.pidfd_send_signal(handle, number)
+            pidfd.send_signal(handle, number)
         except ProcessLookupError:
             return False
         if wait_s > 0:
@@ -176,7 +180,7 @@ def wait_for_end(pid: int | None, config: str, timeout_s: float, command: str = 
     if pid is None:
         return True
     try:
-        handle = os.pidfd_open(pid)
+        handle = pidfd.open_process(pid)
     except ProcessLookupError:
         return True
     try:

@@ -213,6 +213,9 @@ class RealFile:
 
 # O_DIRECT needs an aligned buffer. The part of it that was never used takes no memory.
 BUFFER_BYTES = 256 * 1024
+# The flag with which a write also syncs, see pwritev2(2). It is 0 in a Python that was built for an
+# old C library, like that of conda. Then fdatasync must follow the write.
+SYNC_FLAG: int = getattr(os, "RWF_DSYNC", 0)
 
 
 class DirectWriter:
@@ -237,7 +240,7 @@ class DirectWriter:
         name = f"/proc/self/fd/{descriptor}"
         self.descriptor = os.open(name, os.O_RDWR | os.O_DIRECT | os.O_CLOEXEC)
         try:
-            os.preadv(self.descriptor, (self._buffer[:SECTOR_BYTES],), offset_bytes, os.RWF_DSYNC)
+            os.preadv(self.descriptor, (self._buffer[:SECTOR_BYTES],), offset_bytes, SYNC_FLAG)
         except OSError:
             os.close(self.descriptor)
             raise
@@ -249,9 +252,9 @@ class DirectWriter:
         unknown which part was written.
         """
         size_bytes = len(data)
-        if size_bytes <= BUFFER_BYTES:
+        if SYNC_FLAG and size_bytes <= BUFFER_BYTES:
             # A single system call, so that this thread waits only once to be scheduled again.
-            at = self._write_part(offset_bytes, data, os.RWF_DSYNC)
+            at = self._write_part(offset_bytes, data, SYNC_FLAG)
             if at == size_bytes:
                 return
         else:

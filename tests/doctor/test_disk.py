@@ -134,7 +134,7 @@ def test_every_write_is_synced_and_no_file_is_left(
     write, open_ = os.pwritev, os.open
 
     def count(fd: int, buffers: Any, offset: int, flags: int) -> int:
-        assert flags == os.RWF_DSYNC
+        assert flags == getattr(os, "RWF_DSYNC", 0)
         is_direct = bool(fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_DIRECT)
         assert not (is_direct and lacking == os.O_DIRECT)
         syncs.append(os.fstat(fd).st_nlink)
@@ -153,6 +153,15 @@ def test_every_write_is_synced_and_no_file_is_left(
     assert syncs == [0] * SYNC_COUNT
     assert found.sorted_us == (1000,) * SYNC_COUNT
     assert not list(tmp_path.iterdir())
+
+
+def test_a_python_without_the_flag_measures_write_and_sync(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    syncs: list[int] = []
+    monkeypatch.setattr("raftpi.doctor.disk.SYNC_FLAG", 0)
+    monkeypatch.setattr(os, "fdatasync", syncs.append)
+    assert measure_syncs(tmp_path, lambda: len(syncs)).sorted_us == (1,) * SYNC_COUNT
 
 
 def test_measuring_a_slow_disk_ends_after_some_seconds(tmp_path: Path) -> None:

@@ -1,6 +1,8 @@
 """The processes, ports and log files of a local cluster."""
 
+import os
 import random
+import signal
 import socket
 import sys
 from pathlib import Path
@@ -17,6 +19,7 @@ from raftpi.local_cluster.processes import (
     spawn,
     wait_for_end,
 )
+from tests.cluster.waiting import wait_until
 
 
 def test_a_daemon_does_not_inherit_the_notify_socket(
@@ -27,6 +30,31 @@ def test_a_daemon_does_not_inherit_the_notify_socket(
     tells = (sys.executable, "-Ic", "import os; print(os.environ.get('NOTIFY_SOCKET'))")
     assert wait_for_end(spawn(tells, log), "", 20)
     assert log.read_text() == "None\n"
+
+
+def test_a_python_for_an_old_c_library_starts_and_ends_a_daemon(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    posix_spawn = os.posix_spawn
+
+    def without_setsid(*arguments, setsid=False, **options):
+        if setsid:
+            raise NotImplementedError("posix_spawn: setsid unavailable on this platform")
+        return posix_spawn(*arguments, **options)
+
+    monkeypatch.setattr(os, "posix_spawn", without_setsid)
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
+    log = tmp_path / "log"
+    pid = spawn(("/bin/sh", "-c", "echo runs; exec sleep 60"), log)
+    try:
+        wait_until(lambda: log.read_text() == "runs\n", "the daemon runs", 30)
+        assert os.getsid(pid) == pid
+        assert not wait_for_end(pid, "", 0)
+    finally:
+        assert processes.send(pid, "", signal.SIGTERM, 30)
+    assert processes.exit_code(pid) == -signal.SIGTERM
+    assert not processes.send(pid, "", signal.SIGTERM)
 
 
 def test_the_three_ports_of_a_node_follow_from_the_base() -> None:

@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 
 from raftpi.errors import NoSpace, StorageFailure
+from raftpi.storage import real_disk
 from raftpi.storage.disk import PAGE_BYTES, SECTOR_BYTES, MeteredDisk
-from raftpi.storage.real_disk import BUFFER_BYTES, RealDisk
+from raftpi.storage.real_disk import BUFFER_BYTES, SYNC_FLAG, RealDisk
 
 FILE_BYTES = 4 * BUFFER_BYTES
+needs_the_flag = pytest.mark.skipif(not SYNC_FLAG, reason="this Python has no RWF_DSYNC")
 
 
 @pytest.fixture
@@ -50,6 +52,7 @@ class Calls:
         monkeypatch.setattr(os, "fdatasync", sync)
 
 
+@needs_the_flag
 def test_a_batch_is_one_system_call_and_readers_see_it_at_once(
     path: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -66,6 +69,18 @@ def test_a_batch_is_one_system_call_and_readers_see_it_at_once(
     file.close()
 
 
+def test_a_python_without_the_flag_syncs_after_the_write(
+    path: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(real_disk, "SYNC_FLAG", 0)
+    calls = Calls(monkeypatch)
+    file = RealDisk().open(path)
+    assert file.overwrite(0, b"a" * SECTOR_BYTES)
+    file.close()
+    assert calls.made == [("write", 0), ("sync", 0)]
+    assert RealDisk().read(path, 0, SECTOR_BYTES) == b"a" * SECTOR_BYTES
+
+
 def test_a_large_batch_is_written_in_parts_and_synced_once(
     path: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -78,6 +93,7 @@ def test_a_large_batch_is_written_in_parts_and_synced_once(
     assert RealDisk().read(path, SECTOR_BYTES, len(data)) == data
 
 
+@needs_the_flag
 def test_the_rest_of_a_short_write_is_written_and_synced(
     path: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

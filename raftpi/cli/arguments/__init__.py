@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from importlib import import_module
 
 from raftpi import __version__
+from raftpi.cli.other_systems import NODE_COMMANDS, is_linux, needs_linux
 from raftpi.cli.parser import HelpFormatter, Parser, add_common_options
 from raftpi.cli.words import parse_words, split_options
 
@@ -97,8 +98,12 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     """
     parser = _parser_without_commands()
     _, rest = split_options(parser, words)
-    _add_commands(parser, rest[0] if rest else "")
-    return argparse.Namespace(**{**DEFAULTS, **vars(parse_words(parser, words))})
+    name = rest[0] if rest else ""
+    _add_commands(parser, name)
+    values = {**DEFAULTS, **vars(parse_words(parser, words))}
+    if name in NODE_COMMANDS and not values.get("check") and not is_linux():
+        raise needs_linux()
+    return argparse.Namespace(**values)
 
 
 def build() -> Parser:
