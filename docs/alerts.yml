@@ -78,11 +78,13 @@ groups:
         annotations:
           summary: "the card of {{ $labels.instance }} lost what was written on it: replace it soon"
       - alert: RaftpiBackupOld
-        expr: min by (job) (raftpi_backup_age_seconds) > 2 * 86400
+        expr: >-
+          min by (job) (raftpi_backup_age_seconds) > 2 * 86400
+          or (max by (job) (raftpi_backups) > 0 unless min by (job) (raftpi_backup_age_seconds))
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "the newest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          summary: "{{ $labels.job }} has no backup from the last two days"
       - alert: RaftpiNeedsPerson
         expr: raftpi_needs_person == 1
         for: 1m

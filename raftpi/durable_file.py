@@ -5,11 +5,17 @@ sync, the old file may be back after a power cut (fsync(2)). `raftpi.storage` ha
 for the files of the log, because those also run on simulated disks.
 """
 
+import errno
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
+
+# How file systems such as FAT and network drives say that they do not have an operation.
+_UNSUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EPERM, errno.EACCES)
+# So many characters of a name leave room for the rest of the temporary name, in 255 bytes.
+_NAME_CHARACTERS = 48
 
 
 def replace_file(
@@ -25,34 +31,91 @@ def replace_file(
 
 @contextmanager
 def new_file(
-    path: Path, *, mode: int | None = None, owner: tuple[int, int] | None = None
+    path: Path,
+    *,
+    mode: int | None = None,
+    owner: tuple[int, int] | None = None,
+    rename: Callable[[Path], object] | None = None,
 ) -> Iterator[BinaryIO]:
     """Open a file that replaces `path` at the end of the block, and is on disk then.
 
     An exception in the block deletes it. Raises OSError. `owner` is (uid, gid). At no time can
     anyone read the content who may not read the finished file. Without `mode`, the file has the
-    usual one for new files, as the umask allows.
+    usual one for new files, as the umask allows; see also `set_mode`. `rename` gives the finished
+    file another name than `path`, in the same directory.
     """
-    temporary = path.with_name(f".{path.name}.{os.urandom(8).hex()}")
+    temporary = path.with_name(f".{path.name[:_NAME_CHARACTERS]}.{os.urandom(8).hex()}")
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-    fd = os.open(temporary, flags, 0o666 if mode is None else 0o600)
+    try:
+        fd = os.open(temporary, flags, 0o666 if mode is None else 0o600)
+    except OSError as error:
+        error.filename = str(path)  # the temporary name means nothing to the user
+        raise
     try:
         with os.fdopen(fd, "w+b") as file:
             if owner is not None:
                 os.fchown(fd, *owner)
             if mode is not None:
-                os.fchmod(fd, mode)
+                set_mode(fd, mode)
             yield file
             file.flush()
             os.fsync(fd)
-        temporary.replace(path)
+        if rename is None:
+            temporary.replace(path)
+        else:
+            rename(temporary)
     except BaseException as error:
         temporary.unlink(missing_ok=True)
         if isinstance(error, OSError):
             error.filename = str(path)  # errors of `write` and `fsync` name no file
         raise
-    directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    sync_directory(path.parent)
+
+
+def rename_to_free(path: Path, names: Iterable[str]) -> Path:
+    """Give a file the first of these names that no other file has, and return its new path.
+
+    Without hard links, as on FAT, a file that gets the same name at the same moment is replaced.
+    Raises OSError.
+    """
+    for target in map(path.with_name, names):
+        try:
+            os.link(path, target)  # unlike a rename, this never replaces a file
+        except FileExistsError:
+            continue
+        except OSError as error:
+            if error.errno not in _UNSUPPORTED:
+                raise
+            if os.path.lexists(target):
+                continue
+            return path.replace(target)
+        path.unlink()
+        return target
+    raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST))
+
+
+def set_mode(descriptor: int, mode: int) -> None:
+    """Set the permissions of a file. Raises OSError.
+
+    On a file system without permissions, like FAT, the options of the mount decide. That is no
+    error if they allow at least as much. A caller that writes a secret must look at the result.
+    """
     try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+        os.fchmod(descriptor, mode)
+    except OSError as error:
+        if error.errno not in _UNSUPPORTED or mode & ~os.fstat(descriptor).st_mode:
+            raise
+
+
+def sync_directory(path: Path) -> None:
+    """Make the names in a directory durable, if it can be synced at all. Raises OSError."""
+    try:
+        directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            os.fsync(directory)
+        finally:
+            os.close(directory)
+    except OSError as error:
+        if error.errno not in _UNSUPPORTED:
+            error.filename = str(path)
+            raise

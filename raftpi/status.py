@@ -226,8 +226,8 @@ class NodeStatus:
       as this node knows
     - `lock_pause_us`: for how long a restored or recovered cluster still grants no lock. Only the
       leader knows it, -1 means unknown
-    - `backup_us_ago`: the age of the newest backup on this board, -1 if there is none;
-      `backup_count`: how many there are
+    - `backup_us_ago`: the age of this cluster's newest backup on this board, -1 if there is none or
+      all have dates in the future; `backup_count`: how many there are, of all clusters
     """
 
     id: int

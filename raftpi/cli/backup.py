@@ -1,24 +1,27 @@
 """The commands `backup` and `export`."""
 
 import os
+import stat
 import sys
 import time
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import IO, TYPE_CHECKING, Protocol
 
 from raftpi.cli.connection import connect, find
-from raftpi.cli.key_spool import KeySpool, spool_directory
+from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown_bytes
+from raftpi.cli.output_file import naming, open_stream
 from raftpi.cli.stale import read_stale
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
-from raftpi.daemon.backups import NAME_FORMAT, copies_in
-from raftpi.durable_file import new_file
-from raftpi.errors import Refused, Timeout, Unavailable, UsageError
+from raftpi.durable_file import new_file, rename_to_free
+from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.find_cluster import BOARD_CONFIG
 from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
+from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
 from raftpi.status import NodeStatus
 
 if TYPE_CHECKING:
@@ -29,8 +32,6 @@ if TYPE_CHECKING:
 STANDARD = "-"  # standard input or output instead of a file
 # How often all keys are read once more if too much was written meanwhile.
 AGAIN_COUNT = 3
-# An unfinished copy that is so old belongs to a backup that was interrupted.
-FORGOTTEN_S = 86_400
 
 
 # --- backup ---------------------------------------------------------------------------------
@@ -40,41 +41,123 @@ def backup(arguments: "Namespace") -> int:
     """Save all keys in a file, or with a dated name in a directory."""
     target, keep = _target(arguments)
     if target == STANDARD:
-        with KeySpool(spool_directory()) as keys:
-            header = _read_all(arguments, keys)
-            count = write_backup(sys.stdout.buffer, header, keys)
-        sys.stdout.buffer.flush()  # after `ssh -t`, the note is in the same file
-        print_note(f"{counted_keys(count)} of revision {header.revision} written")
-        return 0
+        return _backup_to_stream(arguments, target, sys.stdout.buffer)
+    if (stream := open_stream(target)) is not None:
+        with naming(target), stream:
+            return _backup_to_stream(arguments, target, stream)
     path = Path(target).resolve()
-    directory = path if path.is_dir() else None
-    if directory is not None:
-        path = directory / time.strftime(NAME_FORMAT, time.gmtime())
-    elif path.exists() and not path.is_file():
+    if path.is_dir():
+        return _backup_to_directory(arguments, path, keep)
+    if path.exists() and not path.is_file():
         raise UsageError(f"{target} is no file; - writes to standard output")
-    elif not path.parent.is_dir():
+    if not path.parent.is_dir():
         raise UsageError(f"the directory {path.parent} does not exist")
-    with KeySpool(str(path.parent)) as keys:
+    saved = _save(arguments, path, is_compressed=_is_compressed(target))
+    _print_result(arguments, saved)
+    return 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Saved:
+    """A backup that was written, with `count` keys."""
+
+    path: Path
+    header: BackupHeader
+    count: int
+    size_bytes: int
+
+
+def _backup_to_stream(arguments: "Namespace", name: str, stream: IO[bytes]) -> int:
+    """Write a backup to what is open already. It cannot be read back from there."""
+    with KeySpool(spool_directory()) as keys:
         header = _read_all(arguments, keys)
-        count = _write_file(path, header, keys)
-    deleted = _delete_old(directory, path, keep) if directory is not None else []
-    size_bytes = path.stat().st_size
+        count = _write(stream, header, keys, name != STANDARD and _is_compressed(name))
+    if name != STANDARD:
+        found = os.fstat(stream.fileno())
+        if stat.S_ISREG(found.st_mode):
+            os.fsync(stream.fileno())
+            if not os.path.samestat(found, os.fstat(1)):
+                path = Path(name).resolve()
+                saved = Saved(path=path, header=header, count=count, size_bytes=found.st_size)
+                _print_result(arguments, saved)
+                return 0
+    print_note(f"{counted_keys(count)} of revision {header.revision} written")
+    return 0
+
+
+def _backup_to_directory(arguments: "Namespace", directory: Path, keep: int | None) -> int:
+    """Add a copy, and delete old ones. Return 1 if one of them cannot be deleted."""
+    earlier = copies_in(directory) if keep is not None else []
+    now_s = time.time()  # noqa: TID251  # copies are named after the date
+    path = directory / next(names_from(now_s))
+    saved = _save(arguments, path, is_compressed=True, names=names_from(now_s))
+    choice = choose(
+        earlier,
+        cluster_id=saved.header.cluster_id,
+        revision=saved.header.revision,
+        keep=keep or 1,
+        now_s=now_s,
+        is_whole=_is_whole,
+    )
+    with suppress(OSError):  # the next backup tries it again
+        for unfinished in forgotten_in(directory, saved.path.stat().st_mtime):
+            unfinished.unlink(missing_ok=True)
+    deleted = [old for old in choice.surplus if _delete(old)]
+    # Another board may have deleted them meanwhile.
+    damaged = [old for old in choice.damaged if old.exists()]
+    _print_result(arguments, saved, deleted, damaged, choice.foreign)
+    return 0 if deleted == choice.surplus else 1
+
+
+def _is_whole(path: Path) -> bool:
+    try:
+        with path.open("rb") as file:
+            return KeyFile(file, str(path)).header is not None
+    except (OSError, RaftpiError):
+        return False
+
+
+def _delete(path: Path) -> bool:
+    try:
+        path.unlink(missing_ok=True)  # another board may have been faster
+    except OSError as error:
+        print_note(f"cannot delete {path}: {error.strerror}")
+        return False
+    return True
+
+
+def _print_result(
+    arguments: "Namespace",
+    saved: Saved,
+    deleted: Sequence[Path] = (),
+    damaged: Sequence[Path] = (),
+    foreign: Sequence[Path] = (),
+) -> None:
     if arguments.json:
         print_json(
             {
-                "file": str(path),
-                "keys": count,
-                "revision": header.revision,
-                "bytes": size_bytes,
-                "deleted": [str(old) for old in deleted],
+                "file": str(saved.path),
+                "keys": saved.count,
+                "revision": saved.header.revision,
+                "bytes": saved.size_bytes,
+                "deleted": [str(path) for path in deleted],
+                "damaged": [str(path) for path in damaged],
+                "foreign": [str(path) for path in foreign],
             }
         )
     else:
-        size = shown_bytes(size_bytes)
-        print_line(f"{path}: {counted_keys(count)} of revision {header.revision}, {size}")
-        for old in deleted:
-            print_line(f"deleted {old}")
-    return 0
+        keys, size = counted_keys(saved.count), shown_bytes(saved.size_bytes)
+        print_line(f"{saved.path}: {keys} of revision {saved.header.revision}, {size}")
+        for path in deleted:
+            print_line(f"deleted {path}")
+    for path in damaged:
+        print_note(f"{path} is damaged, and does not count as a copy")
+    if foreign:
+        more = f" and {len(foreign) - 1} more (--json lists them)" if foreign[1:] else ""
+        print_note(
+            f"not counted and not deleted: {foreign[0]}{more}. Such files are of another cluster, "
+            "from before a restore, or unreadable. Delete them when you no longer need them"
+        )
 
 
 def _target(arguments: "Namespace") -> tuple[str, int | None]:
@@ -101,35 +184,43 @@ def _target(arguments: "Namespace") -> tuple[str, int | None]:
     return target, keep
 
 
-def _write_file(path: Path, header: BackupHeader, keys: Iterable[Item]) -> int:
-    """Write a backup that replaces `path` once it is on disk and was read back."""
-    with new_file(path, mode=0o600) as file:
-        if path.suffix == ".gz":
-            with compressed(file) as packed:
-                count = write_backup(packed, header, keys)
-        else:
-            count = write_backup(file, header, keys)
-        file.flush()
-        os.fsync(file.fileno())
-        with suppress(AttributeError, OSError):
-            # Read it from the disk if possible, not from memory.
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        KeyFile(file, str(path))
+def _is_compressed(name: str) -> bool:
+    """Return whether a name, or that to which it is a link, asks for gzip."""
+    return ".gz" in (Path(name).suffix, Path(name).resolve().suffix)
+
+
+def _save(
+    arguments: "Namespace", path: Path, *, is_compressed: bool, names: Iterable[str] | None = None
+) -> Saved:
+    """Write a backup that gets its name once it is on disk and was read back.
+
+    It replaces `path`, or with `names` takes the first of them that is free in that directory.
+    """
+
+    def rename(finished: Path) -> None:
+        nonlocal path
+        path = finished.replace(path) if names is None else rename_to_free(finished, names)
+
+    with KeySpool(roomier_directory(str(path.parent))) as keys:
+        header = _read_all(arguments, keys)
+        with new_file(path, mode=0o600, rename=rename) as file:
+            count = _write(file, header, keys, is_compressed)
+            os.fsync(file.fileno())
+            found = os.fstat(file.fileno())
+            with suppress(AttributeError, OSError):
+                # Read it from the disk if possible, not from memory.
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            KeyFile(file, str(path))
+    if found.st_mode & (stat.S_IRGRP | stat.S_IROTH):
+        print_note(f"other users can read {path}: its file system does not store permissions")
+    return Saved(path=path, header=header, count=count, size_bytes=found.st_size)
+
+
+def _write(file: IO[bytes], header: BackupHeader, keys: Iterable[Item], is_compressed: bool) -> int:
+    with compressed(file) if is_compressed else nullcontext(file) as opened:
+        count = write_backup(opened, header, keys)
+    file.flush()  # after `ssh -t`, the note that follows is in the same file
     return count
-
-
-def _delete_old(directory: Path, newest: Path, keep: int | None) -> list[Path]:
-    """Delete the oldest copies until `keep` are left, and what interrupted backups have left."""
-    made_s = newest.stat().st_mtime
-    for unfinished in directory.glob(".raftpi-*.jsonl.gz.*"):
-        if unfinished.stat().st_mtime < made_s - FORGOTTEN_S:
-            unfinished.unlink()
-    # If the clock was wrong, the newest copy may not be the last one.
-    others = [path for path in copies_in(directory) if path != newest]
-    old = others[: max(0, len(others) + 1 - keep)] if keep is not None else []
-    for path in old:
-        path.unlink()
-    return old
 
 
 # --- reading the cluster --------------------------------------------------------------------

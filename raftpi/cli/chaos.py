@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import TIMEOUT_S, find
 from raftpi.cli.output import columns, print_json, print_line
+from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
 
 if TYPE_CHECKING:
@@ -114,4 +115,4 @@ async def _write_report(drills: "Drills", state: "DrillState", path: Path) -> No
     report = await drills.report(state.id)
     assert report is not None  # the last ten reports are kept
     text = draw_report(report) if path.suffix == ".svg" else json.dumps(report, ensure_ascii=False)
-    path.write_text(text + "\n", encoding="utf-8")
+    write_output(str(path), text + "\n")

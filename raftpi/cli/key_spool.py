@@ -6,12 +6,14 @@ that others have written while it read are in memory.
 
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from struct import Struct
-from tempfile import TemporaryFile
+from tempfile import TemporaryFile, gettempdir
 from typing import IO
 
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
+from raftpi.errors import RaftpiError
 
 # Not /tmp, which is in memory on many systems.
 USUAL_DIRECTORY = "/var/tmp"
@@ -24,6 +26,21 @@ def spool_directory() -> str | None:
     return None if chosen else USUAL_DIRECTORY
 
 
+def roomier_directory(other: str) -> str:
+    """Return the directory for temporary files, or `other` if that has more free space."""
+    try:
+        return max(spool_directory() or gettempdir(), other, key=_free_bytes)
+    except OSError:  # there is no directory for temporary files
+        return other
+
+
+def _free_bytes(directory: str) -> int:
+    if not os.access(directory, os.W_OK):
+        return -1
+    found = os.statvfs(directory)
+    return found.f_bavail * found.f_frsize
+
+
 class KeySpool:
     """Keys with their last reported values.
 
@@ -33,6 +50,7 @@ class KeySpool:
 
     def __init__(self, directory: str | None) -> None:
         """`directory`: where the temporary files are made. Raises OSError."""
+        self._directory = directory or gettempdir()
         self._sorted = TemporaryFile(dir=directory)  # noqa: SIM115  # closed by `__exit__`
         self._changes = TemporaryFile(dir=directory)  # noqa: SIM115
         self._later: dict[bytes, int] = {}
@@ -42,8 +60,9 @@ class KeySpool:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._sorted.close()
-        self._changes.close()
+        for file in (self._sorted, self._changes):
+            with suppress(OSError):  # on a full disk; nobody needs what is still in the buffer
+                file.close()
 
     def clear(self) -> None:
         """Forget all keys."""
@@ -63,14 +82,27 @@ class KeySpool:
             file = self._changes
             self._later[key] = -1 if value is None else file.tell()
         if value is not None:
-            file.write(_HEAD.pack(len(key), len(value), change.revision))
-            file.write(key)
-            file.write(value)
+            try:
+                file.write(_HEAD.pack(len(key), len(value), change.revision))
+                file.write(key)
+                file.write(value)
+            except OSError as error:
+                raise self._failure(error) from error
+
+    def _failure(self, error: OSError) -> RaftpiError:
+        return RaftpiError(
+            f"cannot write a temporary file with all keys in {self._directory}: "
+            f"{error.strerror}; set TMPDIR to another directory"
+        )
 
     def __iter__(self) -> Iterator[Item]:
         """Yield the existing keys in their order."""
         later = sorted(self._later, reverse=True)
-        self._sorted.seek(0)
+        try:
+            self._changes.flush()
+            self._sorted.seek(0)
+        except OSError as error:
+            raise self._failure(error) from error
         while head := self._sorted.read(_HEAD.size):
             item = self._read(self._sorted, head)
             while later and later[-1] < item.key:

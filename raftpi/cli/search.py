@@ -3,10 +3,10 @@
 import gc
 import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import columns, print_line
+from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
 from raftpi.recording import to_json
 from raftpi.search import exhaustive, recording
@@ -100,7 +100,7 @@ def _report(
     for line in recording.lines(document):
         print_line(f"  {line}")
     if arguments.record:
-        Path(arguments.record).write_text(to_json(document), encoding="utf-8")
+        write_output(arguments.record, to_json(document))
 
 
 def _progress(text: str) -> Callable[[int, int], None] | None:

@@ -6,10 +6,10 @@ All that a run does follows from its seed, so a violation can be replayed with t
 import os
 import sys
 from dataclasses import asdict
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import print_json, print_line
+from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
 from raftpi.recording import Document, to_json
 from raftpi.sim.plan import SECOND_US, PlanOverrides, command_for
@@ -84,7 +84,7 @@ def _run_one(arguments: "Namespace", overrides: PlanOverrides) -> "RunReport":
 
 
 def _save(recording: Document, arguments: "Namespace") -> None:
-    Path(arguments.record).write_text(to_json(recording), encoding="utf-8")
+    write_output(arguments.record, to_json(recording))
     if not arguments.json:
         steps, omitted = f"{len(recording['steps'])} steps", recording["omitted"]
         print_line(

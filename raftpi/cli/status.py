@@ -218,7 +218,8 @@ class StatusView:
         """Return the age of the newest backup, or "" if no board has one."""
         with_backup = [status for status in self._online.values() if status.backup_us_ago >= 0]
         if not with_backup:
-            return ""
+            has_any = any(status.backup_count for status in self._online.values())
+            return "all backups are of another cluster, or dated in the future" if has_any else ""
         newest = min(with_backup, key=lambda status: status.backup_us_ago)
         return f"newest backup: {shown_duration(newest.backup_us_ago)} ago, on {newest.name}"
 

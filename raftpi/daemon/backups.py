@@ -1,26 +1,20 @@
-"""The copies that `raftpi backup DIRECTORY` keeps: their names, and how old the newest one is.
+"""How old the newest copy is that `raftpi backup DIRECTORY` has made.
 
-The daemon reports their age and number, so that somebody notices when there is no new one. It looks
-at the directory in a thread of its own, because that may be on a network drive that does not
-answer. This module imports little: the one that reads and writes backups loads OpenSSL.
+The daemon reports the age and the number, so that somebody notices when there is no new one. It
+looks at the directory in a thread of its own, because that may be on a network drive that does not
+answer.
 """
 
-import re
 import threading
 import time
 from pathlib import Path
 
 from raftpi import clock
+from raftpi.recovery.copies import copies_in, newest_age_s
 
 LOOK_S = 60.0
-# Named after the time in UTC, so the names are in the order of the copies.
-NAME_FORMAT = "raftpi-%Y%m%dT%H%M%SZ.jsonl.gz"
-_NAME = re.compile(r"raftpi-\d{8}T\d{6}Z\.jsonl\.gz", re.ASCII)
-
-
-def copies_in(directory: Path) -> list[Path]:
-    """Return the copies in a directory, the oldest first. Raises OSError."""
-    return sorted(path for path in directory.iterdir() if _NAME.fullmatch(path.name))
+# No cluster has this id. It stands for each one that no copy names.
+OTHER_CLUSTER = -1
 
 
 class BackupMonitor:
@@ -30,8 +24,7 @@ class BackupMonitor:
         self._directory: Path | None = None
         self._thread: threading.Thread | None = None
         self._is_changed = threading.Event()
-        # When the newest copy was made, by `raftpi.clock`, or None; and how many there are.
-        self._found: tuple[int | None, int] = (None, 0)
+        self._found: tuple[dict[int, int], int] = ({}, 0)  # see `_look`
 
     def use(self, directory: Path | None) -> None:
         """Look at this directory from now on; None means that there is none."""
@@ -41,9 +34,10 @@ class BackupMonitor:
             self._thread = threading.Thread(target=self._run, name="raftpi backups", daemon=True)
             self._thread.start()
 
-    def status(self, now_us: int) -> tuple[int, int]:
-        """Return how long ago the newest copy was made, or -1 if there is none, and the number."""
-        made_us, count = self._found
+    def status(self, now_us: int, cluster_id: int) -> tuple[int, int]:
+        """Return the age of this cluster's newest copy, or -1, and the number of all copies."""
+        newest_us, count = self._found
+        made_us = newest_us.get(cluster_id, newest_us.get(OTHER_CLUSTER))
         return (-1 if made_us is None else max(0, now_us - made_us)), count
 
     def _run(self) -> None:
@@ -53,14 +47,19 @@ class BackupMonitor:
             self._is_changed.wait(LOOK_S)
 
 
-def _look(directory: Path | None) -> tuple[int | None, int]:
-    """Return when the newest copy was made, and the number. One that cannot be read has none."""
+def _look(directory: Path | None) -> tuple[dict[int, int], int]:
+    """Return when the newest copy of each cluster was made, by `raftpi.clock`, and the number.
+
+    A directory that cannot be read has none.
+    """
     try:
         copies = copies_in(directory) if directory is not None else []
-        if not copies:
-            return None, 0
-        # The file may be older than this boot, so only the wall clock tells its age.
-        age_us = int((time.time() - copies[-1].stat().st_mtime) * 1_000_000)  # noqa: TID251
     except OSError:
-        return None, 0
-    return clock.now_us() - max(0, age_us), len(copies)
+        copies = []
+    # A file may be older than this boot, so only the wall clock tells its age.
+    now_s, now_us = time.time(), clock.now_us()  # noqa: TID251
+    newest_us = {}
+    for cluster_id in {copy.cluster_id or OTHER_CLUSTER for copy in copies}:
+        if (age_s := newest_age_s(copies, cluster_id, now_s)) is not None:
+            newest_us[cluster_id] = now_us - int(age_s * 1_000_000)
+    return newest_us, len(copies)

@@ -134,8 +134,8 @@ class Loop:
         self._malformed_count = self._impostor_count = 0
         self._stop_asked = False
         self._stop_deadline_us: int | None = None
-        # Returns the age of the newest backup on this board, -1 if there is none, and their number.
-        self.backups: Callable[[int], tuple[int, int]] = lambda _now_us: (-1, 0)
+        # Returns the age of a cluster's newest backup on this board, or -1, and the number of all.
+        self.backups: Callable[[int, int], tuple[int, int]] = lambda _now_us, _cluster_id: (-1, 0)
 
     def request_stop(self) -> None:
         """Transfer leadership, then let `turn` return None. A signal handler may call this."""
@@ -173,7 +173,7 @@ class Loop:
         """Return the complete status: what the node knows and what only this process knows."""
         status = status_of(self._node, name=self._config.me.name, now_us=now_us)
         counters = {**status.counters, **self._counters()}
-        backup_us_ago, backup_count = self.backups(now_us)
+        backup_us_ago, backup_count = self.backups(now_us, status.cluster_id)
         return replace(
             status,
             needs_person=status.needs_person or self._other_clusters.needed_action,

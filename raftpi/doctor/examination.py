@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from raftpi.config.file import Config
+from raftpi.doctor.backups import check_backups
 from raftpi.doctor.disk import (
     Latencies,
     check_health,
@@ -77,6 +78,9 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += check_host_names(config, board)
         results += judge_peers(config, network.reached)
         results.append(judge_cluster(config, network.survey))
+        if config.backup.directory is not None:
+            own = (s.cluster_id for s in network.survey.statuses if s.id == config.me.id)
+            results.append(check_backups(config.backup.directory, next(own, 0), time.time()))
         measured = Measured(
             syncs=syncs,
             round_trip_us=network.round_trip_us,

@@ -21,7 +21,7 @@ from typing import Any
 
 import zmq
 
-from raftpi.durable_file import replace_file
+from raftpi.durable_file import replace_file, set_mode, sync_directory
 from raftpi.endpoint import normal_endpoint
 from raftpi.errors import KeyProblem
 
@@ -92,7 +92,7 @@ def write_key(
         directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
         try:
             _write_and_link(directory, path, text.encode(), mode, owner)
-            os.fsync(directory)
+            sync_directory(path.parent)
         finally:
             os.close(directory)
     except FileExistsError as error:
@@ -119,7 +119,7 @@ def _write_and_link(
     try:
         if owner is not None:
             os.fchown(fd, *owner)
-        os.fchmod(fd, mode)
+        set_mode(fd, mode)
         if stat.S_IMODE(os.fstat(fd).st_mode) != mode:
             raise KeyProblem(
                 f"{path}: this file system does not store permissions, so other users could read "

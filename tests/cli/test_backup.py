@@ -20,6 +20,7 @@ from raftpi.recovery.backup_file import KeyFile
 from tests.cli.conftest import Run
 from tests.cli.fake_client import FakeClient
 from tests.local_cluster.stand_in import status_of
+from tests.recovery.saved_copies import YEAR_S, save_copy
 
 
 class Store(FakeClient):
@@ -105,9 +106,9 @@ def test_a_backup_to_standard_output(
 def test_the_oldest_copies_are_deleted_after_the_new_one_was_made(
     client: Store, run: Run, tmp_path: Path
 ) -> None:
-    old = [f"raftpi-202{year}0101T000000Z.jsonl.gz" for year in range(5)]
+    old = [save_copy(tmp_path, year * YEAR_S, year).name for year in range(5)]
     others = ["raftpi.toml", "raftpi-old.jsonl.gz", ".raftpi-20200101T000000Z.jsonl.gz.0123"]
-    for name in (*old, *others):
+    for name in others:
         (tmp_path / name).touch()
     os.utime(tmp_path / others[2], (0, 0))
     client.error = Unavailable("no leader")
@@ -125,7 +126,7 @@ def test_the_oldest_copies_are_deleted_after_the_new_one_was_made(
 
 
 def test_the_new_copy_stays_if_the_clock_is_wrong(client: Store, run: Run, tmp_path: Path) -> None:
-    (tmp_path / "raftpi-20990101T000000Z.jsonl.gz").touch()
+    save_copy(tmp_path, 120 * YEAR_S)
     assert run("backup", str(tmp_path), "--keep", "1")[0] == 0
     [path] = tmp_path.iterdir()
     assert saved(path).count == 4
@@ -155,7 +156,7 @@ status = "tcp://127.0.0.1:7301"
     assert (code, "does not exist" in err) == (2, True)
     copies.mkdir()
     for year in range(3):
-        (copies / f"raftpi-202{year}0101T000000Z.jsonl.gz").touch()
+        save_copy(copies, year * YEAR_S)
     assert run("backup", "--config", str(config))[0] == 0
     assert len(list(copies.iterdir())) == 2
 

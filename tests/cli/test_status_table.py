@@ -226,3 +226,8 @@ def test_one_line_tells_how_many_more_may_fail(changes: dict[str, Any], note: st
 def test_the_newest_backup_of_all_boards_counts() -> None:
     old, new = replace(leader(), backup_us_ago=10**12), replace(FOLLOWER, backup_us_ago=10**9)
     assert StatusView([old, new], ALL).notes() == ["newest backup: 17min ago, on pi2"]
+
+
+def test_backups_without_an_age_are_named() -> None:
+    notes = StatusView([replace(leader(), backup_count=2), FOLLOWER], ALL).notes()
+    assert notes == ["all backups are of another cluster, or dated in the future"]

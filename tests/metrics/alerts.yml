@@ -75,3 +75,16 @@ tests:
           - {labels: '{alertname="RaftpiNodeDown"}', value: 1}
           - {labels: '{alertname="RaftpiNodeLags"}', value: 1}
           - {labels: '{alertname="RaftpiQuorumAtRisk"}', value: 1}
+
+  - name: no backup has an age
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_backups{job="raftpi", instance="pi1"}', values: "7x400"}
+      - {series: 'raftpi_backups{job="without", instance="pi1"}', values: "0x400"}
+      - {series: 'raftpi_backups{job="fine", instance="pi1"}', values: "7x400"}
+      - {series: 'raftpi_backup_age_seconds{job="fine", instance="pi2"}', values: "60x400"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="RaftpiBackupOld", job="raftpi"}', value: 1}

@@ -36,7 +36,7 @@ def add_backup(commands: "Commands") -> None:
         "--keep",
         type=whole,
         metavar="N",
-        help="keep N copies in the directory, and delete the oldest ones (default: keep all)",
+        help="keep N whole copies of this cluster, and delete older ones (default: keep all)",
     )
 
 
