@@ -8,7 +8,6 @@ reads it, and the other formats of `key_documents.py`. All may be compressed wit
 import json
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from gzip import GzipFile
 from hashlib import sha256
@@ -118,6 +117,7 @@ class KeyFile:
         self.count = 0
         self.damage: list[str] = []
         self._pass = KeyDocuments(JsonReader((), name))
+        self._first_mistake: UsageError | None = None
         self.is_empty = self._is_compressed = False
         try:
             start = next(self._chunks(), b"")
@@ -139,6 +139,8 @@ class KeyFile:
         """Yield all keys. Raises UsageError, with its place, for the first one that is none."""
         if self.damage:
             return self._salvage().items()
+        if self._first_mistake is not None:
+            raise self._first_mistake
         keys = self._read()
         if self.header is not None:
             return map(item_of, islice(keys.documents(), 1, self.count + 1))
@@ -171,9 +173,11 @@ class KeyFile:
 
     def _check(self) -> None:
         """Find out whether this is a backup, and if so, check it."""
-        first = None
-        with suppress(UsageError):  # `items` reports it
+        try:
             first = None if self._is_object else next(self._read().documents(), None)
+        except UsageError as error:
+            self._first_mistake = error  # for `items`
+            return
         if isinstance(first, dict) and first.get("format") == FORMAT:
             self.header = self._header(first)
             count = self._count_if_unchanged()

@@ -108,7 +108,7 @@ class Salvage:
 
 
 def _lines(chunks: Iterable[str]) -> Iterator[str]:
-    """Yield the lines in a text. One that is too long for JSON is cut off."""
+    """Yield the lines in a text. Raises EOFError at one that is too long for JSON."""
     pieces: list[str] = []
     size_bytes = 0
     for chunk in chunks:
@@ -118,8 +118,8 @@ def _lines(chunks: Iterable[str]) -> Iterator[str]:
             pieces, size_bytes = [], 0
         size_bytes += len(rest.encode(errors="replace"))
         pieces.append(rest)
-        if size_bytes > MAX_JSON_BYTES or "\0" in rest:
-            pieces, size_bytes = ["\0"], MAX_JSON_BYTES
+        if size_bytes > MAX_JSON_BYTES:
+            raise EOFError
     yield "".join(pieces)
 
 

@@ -337,6 +337,14 @@ def test_gzip_is_read_up_to_the_damage() -> None:
             assert len(items) > 300 * at // len(good) - 50
 
 
+def test_a_line_without_end_is_not_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("raftpi.recovery.salvage.MAX_JSON_BYTES", 10_000)
+    file = io.BytesIO(entry_line(MANY[0]) + bytes(1_000_000))
+    found = KeyFile(file, "FILE", skips_damage=True)
+    assert (found.count, file.tell() < 20_000) == (1, True)
+    assert "skips all from line 2 on, after the key 'k000'" in found.damage
+
+
 def test_nothing_is_skipped_without_damage_and_nothing_left_is_refused() -> None:
     found = salvaged(backup_of(ITEMS))
     assert (found.damage, list(found.items())) == ([], ITEMS)
