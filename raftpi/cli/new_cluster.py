@@ -21,11 +21,11 @@ if TYPE_CHECKING:
 
 def given_bounds(arguments: "Namespace") -> Bounds:
     """Return what the options say of the earlier cluster. Raises UsageError."""
-    longest_ttl_ms = math.ceil(1000 * min(arguments.longest_ttl or 0, TTL_LIMIT_MS))
+    longest_ttl_ms = math.ceil(1000 * min(max(arguments.longest_ttl, default=0), TTL_LIMIT_MS))
     if longest_ttl_ms > TTL_LIMIT_MS:
         limit = shown_duration(1000 * TTL_LIMIT_MS)
         raise UsageError(f"--longest-ttl is too long: no lock lives longer than {limit}")
-    return operator_bounds(arguments.min_revision or 0, longest_ttl_ms)
+    return operator_bounds(max(arguments.min_revision, default=0), longest_ttl_ms)
 
 
 def new_id() -> int:

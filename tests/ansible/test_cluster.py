@@ -213,3 +213,15 @@ def test_there_is_no_new_cluster_without_need_or_data() -> None:
     assert remains(h1=holds(9, *ALL) | leader)["state"] == "works"
     assert remains()["state"] == "empty"
     assert remains(h1={"message": "/var/lib/raftpi is empty"})["state"] == "empty"
+
+
+def test_a_new_cluster_is_told_what_each_board_knows() -> None:
+    printed = {
+        "h1": {"directories": []},
+        "h2": {"directories": [{"last_index": 9, "longest_ttl_ms": 90_000}]},
+        "h3": {"directories": [{"last_index": 7, "longest_ttl_ms": 0}]},
+        "older": {"directories": [{"last_index": 8}]},
+    }
+    hostvars = {host: {"held": {"stdout": json.dumps(one)}} for host, one in printed.items()}
+    options = plugin.known_bounds([*printed, "off"], hostvars | {"off": {"held": {}}}, "held")
+    assert " ".join(options) == "--min-revision 9 --longest-ttl 90000ms --min-revision 7"

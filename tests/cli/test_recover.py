@@ -381,3 +381,12 @@ def test_the_option_for_a_failed_entry_loses_nothing_without_one(words, run, tmp
     assert (code, len(out.splitlines())) == (0, 3)
     assert "lost" not in err
     assert run("export", BEFORE)[0] == 2
+
+
+def test_the_highest_bounds_of_the_operator_count(words, run, tmp_path) -> None:
+    bounds = ["--longest-ttl", "19", "--longest-ttl", "950ms"]
+    bounds += ["--min-revision", str(5 * RECOVERED_INDEX_STEP), "--min-revision", "3"]
+    assert run(*words, *bounds)[0] == run(*words, "--longest-ttl", "1e300", *MAKE)[0] == 2
+    code, out, _ = run(*words, *bounds, *MAKE, "--json")
+    made = json.loads(out)
+    assert (code, made["revision"] // RECOVERED_INDEX_STEP, made["lock_pause_ms"]) == (0, 6, 20_000)

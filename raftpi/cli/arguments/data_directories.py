@@ -100,15 +100,22 @@ def add_recover(commands: "Commands") -> None:
 
 
 def add_bounds(parser: "Parser") -> None:
-    """Add what an operator may know of the earlier cluster, beside its files."""
+    """Add what an operator may know of the earlier cluster, beside its files.
+
+    Of a repeated option the highest value counts.
+    """
     parser.add_argument(
         "--min-revision",
+        action="append",
+        default=[],
         type=whole,
         metavar="N",
         help="a late revision or lock token of the lost cluster; all new ones are far above it",
     )
     parser.add_argument(
         "--longest-ttl",
+        action="append",
+        default=[],
         type=seconds,
         metavar="SECONDS",
         help="the longest time to live with which programs take locks; none is granted for so long",

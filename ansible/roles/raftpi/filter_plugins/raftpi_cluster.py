@@ -160,6 +160,22 @@ def remains(boards, hostvars, before_failed_entry=False):
     return {"lines": lines, "state": state, "best": best, "others": others, "lost": lost}
 
 
+def known_bounds(hosts, hostvars, variable):
+    """Return the options that tell a new cluster what these boards know of the old one.
+
+    Each board has stored the output of `raftpi recover --json` in `variable`. An older release
+    prints no `longest_ttl_ms`, and does not have the options.
+    """
+    options = []
+    for host in hosts:
+        for found in _document(hostvars[host][variable].get("stdout")).get("directories", []):
+            if "longest_ttl_ms" in found:
+                options += ["--min-revision", str(found["last_index"])]
+            if found.get("longest_ttl_ms"):
+                options += ["--longest-ttl", f"{found['longest_ttl_ms']}ms"]
+    return options
+
+
 def old_addresses(boards, hostvars):
     """Return the old addresses of boards that do not answer at the one in the inventory, by host.
 
@@ -239,4 +255,5 @@ class FilterModule:
             "raftpi_unreachable": unreachable,
             "raftpi_has_leader": has_leader,
             "raftpi_remains": remains,
+            "raftpi_known_bounds": known_bounds,
         }

@@ -80,6 +80,7 @@
       ansible.builtin.command:
         argv: >-
           {{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster'] + raftpi_bounds
+          + ansible_play_hosts | raftpi_known_bounds(hostvars, '_raftpi_reached')
           + (['--before-failed-entry'] if raftpi_before_failed_entry | bool else [])
           + (['--lost'] + raftpi_rest.others if raftpi_rest.others else []) }}
       changed_when: true

@@ -65,9 +65,17 @@
         name: raftpi
         state: stopped
 
+    - name: Read which revisions and locks each board knows
+      ansible.builtin.command: /usr/local/bin/raftpi recover --json
+      register: _raftpi_held
+      changed_when: false
+      failed_when: false
+
     - name: Make a new cluster from the backup
       ansible.builtin.command:
-        argv: "{{ ['/usr/local/bin/raftpi', 'restore', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start'] + raftpi_bounds }}"
+        argv: >-
+          {{ ['/usr/local/bin/raftpi', 'restore', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start']
+          + raftpi_bounds + ansible_play_hosts | raftpi_known_bounds(hostvars, '_raftpi_held') }}
       register: raftpi_restoring
       changed_when: true
       failed_when: false
