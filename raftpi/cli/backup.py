@@ -20,7 +20,14 @@ from raftpi.coordination import KeyChange
 from raftpi.durable_file import new_file, rename_to_free
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.find_cluster import BOARD_CONFIG
-from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
+from raftpi.recovery.backup_file import (
+    BackupHeader,
+    KeyFile,
+    compressed,
+    entry_line,
+    header_of,
+    write_backup,
+)
 from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
 from raftpi.status import NodeStatus
 
@@ -240,14 +247,7 @@ def _read_all(arguments: "Namespace", keys: KeySink) -> BackupHeader:
         statuses = statuses_with_data(client)
         revision = read_lasting(arguments, client, statuses, keys)
         statuses += client.status()  # the level may have been raised meanwhile
-    return BackupHeader(
-        cluster_id=max(statuses, key=lambda status: status.applied_index).cluster_id,
-        revision=revision,
-        term=max(status.term for status in statuses),
-        level=max(status.level for status in statuses),
-        longest_ttl_ms=max(status.longest_ttl_ms for status in statuses),
-        made=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-    )
+    return header_of(statuses, revision, made=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()))
 
 
 def statuses_with_data(client: "Client") -> list[NodeStatus]:

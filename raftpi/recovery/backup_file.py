@@ -7,7 +7,7 @@ reads it, and the other formats of `key_documents.py`. All may be compressed wit
 
 import json
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from gzip import GzipFile
 from hashlib import sha256
@@ -20,6 +20,7 @@ from raftpi.json_documents import entry_document
 from raftpi.json_input import CHUNK_BYTES, JsonReader, decoded, encoding_of
 from raftpi.recovery.key_documents import KeyDocuments, item_of, original_letters
 from raftpi.recovery.salvage import Salvage
+from raftpi.status import NodeStatus
 
 FORMAT = "raftpi backup"
 VERSION = 1
@@ -51,6 +52,18 @@ class BackupHeader:
     level: int
     longest_ttl_ms: int
     made: str
+
+
+def header_of(statuses: Sequence[NodeStatus], revision: int, *, made: str) -> BackupHeader:
+    """Return the header for keys of this revision, from statuses before and after their reading."""
+    return BackupHeader(
+        cluster_id=max(statuses, key=lambda status: status.applied_index).cluster_id,
+        revision=revision,
+        term=max(status.term for status in statuses),
+        level=max(status.level for status in statuses),
+        longest_ttl_ms=max(status.longest_ttl_ms for status in statuses),
+        made=made,
+    )
 
 
 def entry_line(item: Item, *, is_stale: bool = False) -> bytes:
