@@ -55,6 +55,7 @@ def _overrides(arguments: "Namespace") -> PlanOverrides:
         clients=arguments.clients or 0,
         faults_us=round((arguments.faults or 0) * SECOND_US),
         coordination=arguments.coordination,
+        recovery=arguments.recovery,
     )
 
 

@@ -15,7 +15,7 @@ from raftpi.client.connection_events import EndpointLost, FrameReceived, Request
 from raftpi.request_handler import PackedReply
 from raftpi.sim.node_driver import SimulatedNode, endpoint_of
 from raftpi.sim.virtual_time import Action, EventScheduler, SeededRandom
-from raftpi.transport.client_protocol import Request
+from raftpi.transport.client_protocol import CallerRole, Request
 
 DELAY_US = (100, 400)
 LATE_PROBABILITY = 0.5
@@ -43,13 +43,14 @@ class ClientLink:
 
     With `is_cut_off`, nothing passes. With `is_deaf`, only requests do. With `late_us`, half of the
     frames take up to that much longer. `loss` is the probability that a frame is lost, and its
-    connection with it.
+    connection with it. `role` is that of the client's key.
     """
 
     def __init__(self, scheduler: EventScheduler, rng: SeededRandom, loss: float) -> None:
         self.scheduler = scheduler
         self.rng = rng
         self.loss = loss
+        self.role = CallerRole.ORDINARY
         self.is_cut_off = False
         self.is_deaf = False
         self.late_us = 0
@@ -202,7 +203,7 @@ class ClientConnection:
         if self._board.is_suspended:
             self._begin_silence()
         self._observer.arrived(request_id)
-        self._board.receive_request(self, frame)
+        self._board.receive_request(self, frame, self._link.role)
 
     def _has_process(self) -> bool:
         return self._board.node is not None and self._board.incarnation == self._incarnation

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter
 
-from raftpi.command import SessionExpired, Stamp, pack_result, unpack_listing
+from raftpi.command import RECOVERED_INDEX_STEP, SessionExpired, Stamp, pack_result, unpack_listing
 from raftpi.coordination import KeyChange, LockState, StatePage, Watch, Watched
 from raftpi.errors import RaftpiError, Timeout
 from raftpi.raft.log import LogEntry
@@ -18,6 +18,7 @@ from raftpi.sim.reference_state import ReferenceState, name_of
 from raftpi.sim.virtual_time import MILLION, Violation
 
 EXPIRED = pack_result(SessionExpired())
+EXACT_IN_JAVASCRIPT = 1 << 53
 
 
 class CoordinationChecks:
@@ -44,7 +45,9 @@ class CoordinationChecks:
         self._now_us = now_us
         self._drift_ppm = drift_ppm
         self._late_us = late_us
-        self._committed_us: list[int] = []
+        self._committed_us: dict[int, int] = {}
+        # The first revision and the state of each cluster, see `cluster_replaced`.
+        self._clusters = [(0, self.reference)]
         # Whether the owner of a lease still trusts it.
         self._trusts: dict[int, Callable[[], bool]] = {}
         self.on_accepted: Callable[[int], None] = lambda client: None
@@ -58,7 +61,7 @@ class CoordinationChecks:
 
     def committed(self, entry: LogEntry) -> None:
         """Apply an entry that the first replica has committed."""
-        self._committed_us.append(self._now_us())
+        self._committed_us[entry.index] = self._now_us()
         self.reference.apply(entry)
         if entry.index in self.reference.leases:
             self._renewed_us[entry.index] = self._now_us()
@@ -66,6 +69,24 @@ class CoordinationChecks:
     def leader_elected(self) -> None:
         """Note that a leader was elected, who counts the time of all leases anew."""
         self._elected_us = self._now_us()
+
+    def cluster_replaced(self, reference: ReferenceState) -> None:
+        """Go on with the first state of a cluster that replaces all earlier ones."""
+        index, last_index = reference.index, self.reference.index
+        # Released clients tell clusters apart by this quotient.
+        if index // RECOVERED_INDEX_STEP <= last_index // RECOVERED_INDEX_STEP:
+            raise Violation("revision", f"a new cluster begins at {index}, after {last_index}")
+        if index >= EXACT_IN_JAVASCRIPT:
+            raise Violation("revision", f"a new cluster begins at {index}, which is too high")
+        reference.on_lease_expired = self._lease_expired
+        reference.executed = self.reference.executed
+        self.reference = reference
+        self._clusters.append((index, reference))
+        self._renewed_us[index] = self._now_us()
+
+    def reference_at(self, revision: int) -> ReferenceState:
+        """Return the state of the cluster to which a revision belongs."""
+        return next(state for first, state in reversed(self._clusters) if first <= revision)
 
     # --- linearizability ----------------------------------------------------------------------
 
@@ -134,6 +155,13 @@ class CoordinationChecks:
 
     def check_watched(self, watch: Watch, watched: Watched) -> None:
         """Check that these are all changes after those that `watch.after` names, in their order."""
+        reference = self.reference_at(watched.revision)
+        if reference is not self.reference_at(watch.after):
+            raise Violation(
+                "watch",
+                f"a watch went from {watch.after} to {watched.revision}, which is of another "
+                "cluster, without a reset",
+            )
         found: Sequence[KeyChange | LockState] = watched.keys
         if watch.locks:
             found = _without_counts(watched.locks)
@@ -142,7 +170,7 @@ class CoordinationChecks:
         self._compare(
             f"a watch of {watch.prefix!r} after {watch.after}, up to {watched.revision}",
             [change for part in parts for change in part],
-            self.reference.changes(watch, watched.revision),
+            reference.changes(watch, watched.revision),
         )
 
     def check_state(self, watch: Watch, page: StatePage) -> None:
@@ -154,7 +182,7 @@ class CoordinationChecks:
         self._compare(
             f"the state of {watch.prefix!r} at {page.revision}",
             _without_counts(page.locks) if watch.locks else page.keys,
-            self.reference.state(watch, page.revision),
+            self.reference_at(page.revision).state(watch, page.revision),
         )
 
     def _compare(
@@ -234,7 +262,7 @@ class CoordinationChecks:
         self._last_tokens[name] = token
         holders[client] = is_held
         self.on_accepted(client)
-        granted_us = self._committed_us[token - 1]
+        granted_us = self._committed_us[token]
         self._check_delay(f"client {client} got {name!r}", granted_us, self._now_us() - granted_us)
 
 

@@ -16,6 +16,7 @@ from raftpi.client.lease_rules import LeaseTrust, LockClaim
 from raftpi.client.watch_calls import WatchEvent, WatchState
 from raftpi.command import CompareAndSwap, Delete, Get, List, Operation, Put, Result
 from raftpi.coordination import (
+    FIRST_LEVEL,
     ClientCommand,
     ConditionFailed,
     DeletePrefix,
@@ -121,10 +122,13 @@ class CoordinationClient:
     def _call(self, steps: Steps[T]) -> Steps[T | None]:
         """Make a call. The result is None if it fails in a way that a program must expect."""
         self.failure = None
+        reference, level = self.checks.reference, self.checks.reference.level
         try:
             return (yield from self._caller.call(steps))
         except (Timeout, Unavailable, LockTaken, Refused) as error:
-            if type(error) is Refused and DATA_LIMIT not in str(error):
+            # A cluster from an old backup has no locks until its feature level is raised.
+            may_be_old = level == FIRST_LEVEL or self.checks.reference is not reference
+            if type(error) is Refused and DATA_LIMIT not in str(error) and not may_be_old:
                 raise
             self.failure = error
             self._trace(f"was told: {error}")
@@ -261,7 +265,10 @@ class LockUser(CoordinationClient):
             result = yield from self._command(
                 Transaction(conditions=(condition,), operations=(put,), lease=lease)
             )
-            if isinstance(result, ConditionFailed) and claim.is_held(self.machine.local_us()):
+            # A new cluster knows no lock of an earlier one.
+            is_known = self.checks.reference_at(claim.token) is self.checks.reference
+            is_held = claim.is_held(self.machine.local_us())
+            if isinstance(result, ConditionFailed) and is_known and is_held:
                 raise Violation("lock", f"client {self.number} holds {claim.name!r} no more")
             yield from self._pause(self.workload.hold_us // 2)
 

@@ -68,7 +68,7 @@ class CoordinationRun:
         roles: list[type[CoordinationClient]] = [LockUser] * self._plan.workload.clients
         roles += [Writer] * self._workload.writers + [Watcher] * self._workload.watchers
         for role in roles:
-            self._add_client(role)
+            self.add_client(role)
         if self._workload.fault_us:
             self._faults = ClientFaults(
                 self.clients,
@@ -79,10 +79,14 @@ class CoordinationRun:
             )
             self.checks.on_accepted = self._faults.lock_accepted
 
-    def _add_client(self, role: type[CoordinationClient]) -> CoordinationClient:
+    def add_client(
+        self, role: type[CoordinationClient], workload: CoordinationWorkload | None = None
+    ) -> CoordinationClient:
+        """Start one more client, by default with the same workload as all others."""
         number = len(self.clients) + 1
         machine = self._new_machine(self._rng.stream(f"client {number}"))
-        self.clients.append(role(number, machine, self._workload, self.checks, self._trace))
+        workload = workload or self._workload
+        self.clients.append(role(number, machine, workload, self.checks, self._trace))
         return self.clients[-1]
 
     def _new_machine(self, rng: SeededRandom) -> ClientMachine:
@@ -127,7 +131,7 @@ class CoordinationRun:
         self.checks.healthy_since_us = None
         if has_power_cuts:
             self._cut_power()
-            newcomer = self._add_client(Newcomer)
+            newcomer = self.add_client(Newcomer)
             self._expect("a write is answered after a power cut", lambda: not newcomer.busy)
         goals = [(one, one.last_change()) for one in self.clients if isinstance(one, Watcher)]
         self._expect(

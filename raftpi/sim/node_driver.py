@@ -172,7 +172,7 @@ class SimulatedNode:
 
     `incarnation` changes with each start and end of the process. `on_failure` is called when the
     process ends by itself after a disk error. `journal` holds the lines of its journal, and `log`
-    what the disk durably holds of the log.
+    what the disk durably holds of the log. `commit_history` is that of its data's cluster.
 
     Invariant: there are a disk queue and a request handler exactly while there is a node.
     """
@@ -201,6 +201,7 @@ class SimulatedNode:
         self.outcomes: list[RequestOutcome] = []
         self.journal: list[str] = []
         self.on_failure: Callable[[SimulatedNode], None] = lambda board: None
+        self.commit_history = context.commit_history
         self._context = context
         self._disk_queue: DiskQueue | None = None
         self._handler: RequestHandler | None = None
@@ -360,9 +361,11 @@ class SimulatedNode:
         """Accept a connection of a client. The board must be up."""
         self._connections.append(connection)
 
-    def receive_request(self, connection: AcceptedConnection, frame: bytes) -> None:
+    def receive_request(
+        self, connection: AcceptedConnection, frame: bytes, role: CallerRole
+    ) -> None:
         """Handle a frame from a client whose connection this process has accepted."""
-        handler, frames = self._handler, [(b"", frame, CallerRole.ORDINARY)]
+        handler, frames = self._handler, [(b"", frame, role)]
         assert handler is not None, f"{self.name} is down"
         self._receive(
             InputKind.REQUEST, lambda node, now_us: handler.receive(connection, frames, now_us)
@@ -491,7 +494,7 @@ class SimulatedNode:
         """Send the messages, then write the batches, in the same order as the daemon."""
         context = self._context
         for send in effects.sends:
-            context.commit_history.record_vote(send.message)
+            self.commit_history.record_vote(send.message)
             if not self.device.disk.is_corrupted:
                 self._fail_if(find_broken_promise(send.message, node.raft.state, self.log))
             if not context.network.transmit(self.node_id, send):
@@ -507,9 +510,7 @@ class SimulatedNode:
         for outcome in answers.outcomes:
             if isinstance(outcome, CommandCommitted):
                 in_force = node.raft.state.cluster
-                self._context.commit_history.check_acknowledgement(
-                    outcome.index, outcome.acks, in_force
-                )
+                self.commit_history.check_acknowledgement(outcome.index, outcome.acks, in_force)
             request = outcome.request
             answer = getattr(request, "answer", None)
             if answer is not None:
@@ -531,7 +532,7 @@ class SimulatedNode:
             self._fail_if(find_forgotten(self._durable_state, state))
         self.log.started()
         self._fail_if(find_not_durable(state, self.log))
-        self._context.commit_history.durable_logs[self.replica_id] = self.log
+        self.commit_history.durable_logs[self.replica_id] = self.log
 
     def _fail_if(self, fault: str) -> None:
         if fault:
@@ -547,11 +548,9 @@ class SimulatedNode:
         if self.is_in_doubt and not state.durability.durable_hard_state.in_doubt:
             self.is_in_doubt = False
         if state.role is Role.LEADER:
-            self._context.commit_history.record_leader(state)
+            self.commit_history.record_leader(state)
         if state.commit_index > self._verified_index:
-            self._verified_index = self._context.commit_history.record_commits(
-                state, self._verified_index
-            )
+            self._verified_index = self.commit_history.record_commits(state, self._verified_index)
 
     # --- time -------------------------------------------------------------------------------
 

@@ -54,6 +54,9 @@ COMBINATION = "combination"
 # Clients are paused, killed or cut off, in runs with watches, leases and locks.
 CLIENT = "client"
 KINDS = (*EVENT_RATES, *LATER_EVENT_RATES, *CONDITIONS, COMBINATION, CLIENT)
+# The faults of boards and links in runs with restores. The others would start a board that the
+# operator has switched off, or let a replaced cluster commit much later.
+RECOVERY_KINDS = ("power", "kill", "vote-cut", "isolate", "one-way", "split", "transfer")
 # The shortest time to live of a lease, in longest election timeouts.
 TTL_TIMEOUTS = 5
 LARGEST_CLUSTER = 9
@@ -71,7 +74,8 @@ class SimulationPlan:
     has at least one value for each board. `combination_count` is the number of faults that are
     planned for rare states. `disabled` are the kinds of faults that the user has excluded. With
     `coordination`, the clients use watches, leases, locks and transactions. `data_limit_bytes` and
-    `history_count`: see `SimulationContext`.
+    `history_count`: see `SimulationContext`. With `recovery_count`, an operator replaces the
+    cluster so many times, from a backup or from a data directory.
     """
 
     seed: int
@@ -98,6 +102,7 @@ class SimulationPlan:
     coordination: CoordinationWorkload | None = None
     data_limit_bytes: int = 0
     history_count: int | None = None
+    recovery_count: int = 0
 
     @property
     def time_scale(self) -> float:
@@ -165,14 +170,17 @@ class SimulationPlan:
                 f"limits: {self.data_limit_bytes or 'no limit of'} bytes of data, "
                 f"{self.history_count or HISTORY_COUNT} changes in the history"
             )
+        if self.recovery_count:
+            lines.append(f"an operator makes a new cluster {self.recovery_count} times")
         return lines
 
 
-def draw(seed: int) -> SimulationPlan:
+def draw(seed: int, profile: str = "") -> SimulationPlan:
     """Return the plan of a seed; other random streams decide when each fault happens."""
     rng = SeededRandom(f"plan {seed}")
     boards = rng.pick(CLUSTER_SIZES)
-    timing = PROFILES[rng.pick(("wired", "wired", "wired", "wifi", "slow"))]
+    drawn_profile = rng.pick(("wired", "wired", "wired", "wifi", "slow"))
+    timing = PROFILES[profile or drawn_profile]
     time_scale = timing.election_max_us / USUAL_ELECTION_MAX_US
     rates = [(kind, _rate(rng, most / 10) / time_scale) for kind, most in EVENT_RATES.items()]
     for kind, most in LATER_EVENT_RATES.items():
@@ -232,6 +240,26 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
             fault_us=int(ttl_us * rng.pick((0.3, 1.0))),
             drift_ppm=MAX_DRIFT_PPM,
         ),
+    )
+
+
+def with_recovery(seed: int) -> SimulationPlan:
+    """Return the plan of a seed for a run with restores and recoveries, see `recovery_run.py`."""
+    # A new cluster grants no lock for at least 10 s. With this timing that takes few events.
+    plan = with_coordination(draw(seed, "wifi"))
+    rng = SeededRandom(f"plan {seed} recovery")
+    workload = plan.coordination
+    assert workload is not None
+    return replace(
+        plan,
+        boards=rng.pick((3, 3, 3, 5)),
+        timing=replace(plan.timing, heartbeat_us=plan.timing.election_min_us // 3),
+        sync_us=plan.sync_us * 2,
+        spares=0,
+        rates=tuple((kind, rate / 3 * (kind in RECOVERY_KINDS)) for kind, rate in plan.rates),
+        combination_count=0,
+        recovery_count=rng.between(1, 4),
+        coordination=replace(workload, think_us=max(workload.think_us, workload.ttl_us // 4)),
     )
 
 
@@ -296,7 +324,8 @@ def _settings(rng: SeededRandom) -> MachineSettings:
 class PlanOverrides:
     """Changes to a plan: kinds of faults to leave out, and numbers, of which 0 changes nothing.
 
-    With `coordination`, the clients use watches, leases, locks and transactions.
+    With `coordination`, the clients use watches, leases, locks and transactions. With `recovery`
+    they do so too, and an operator restores backups and recovers the cluster.
     """
 
     without: tuple[str, ...] = ()
@@ -304,10 +333,13 @@ class PlanOverrides:
     clients: int = 0
     faults_us: int = 0
     coordination: bool = False
+    recovery: bool = False
 
     def apply(self, plan: SimulationPlan) -> SimulationPlan:
         """Return the changed plan. Raises UsageError for values that no cluster can have."""
-        if self.coordination:
+        if self.recovery:
+            plan = with_recovery(plan.seed)
+        elif self.coordination:
             plan = with_coordination(plan)
         plan = plan.without(self.without)
         if self.boards:
@@ -324,6 +356,7 @@ class PlanOverrides:
     def options(self) -> str:
         """Return the options of `raftpi sim` for these changes, each preceded by a space."""
         options = " --coordination" if self.coordination else ""
+        options += " --recovery" if self.recovery else ""
         options += f" --without {','.join(self.without)}" if self.without else ""
         options += f" --boards {self.boards}" if self.boards else ""
         options += f" --clients {self.clients}" if self.clients else ""

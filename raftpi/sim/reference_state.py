@@ -16,6 +16,7 @@ from typing import TypeVar
 from raftpi.command import (
     CompareAndSwap,
     Delete,
+    Item,
     NotWritten,
     Operation,
     Put,
@@ -26,6 +27,7 @@ from raftpi.command import (
     unpack_command,
 )
 from raftpi.coordination import (
+    FIRST_LEVEL,
     Changed,
     ClientCommand,
     ConditionFailed,
@@ -104,6 +106,7 @@ class ReferenceState:
 
     `on_lease_expired` is called with the id and the time to live of each lease whose time was over.
     `all_locks_lease` holds every lock of a cluster that continues another one, or is 0.
+    `longest_ttl_ms` is that of all leases that have requested a lock.
     """
 
     def __init__(self, shortest_ttl_ms: int) -> None:
@@ -113,15 +116,28 @@ class ReferenceState:
         self.keys: dict[bytes, StoredKey] = {}
         self.leases: dict[int, LeaseRecord] = {}
         self.all_locks_lease = 0
+        self.longest_ttl_ms = 0
         self.locks: dict[bytes, LockRecord] = {}
         self.executed: dict[tuple[int, int], Executed] = {}
         self.on_lease_expired: Callable[[int, int], None] = lambda lease, ttl_ms: None
-        self._shortest_ttl_ms = shortest_ttl_ms
+        self.shortest_ttl_ms = shortest_ttl_ms
         settings = MachineSettings()
         self._sessions = Sessions(settings.session_limit, settings.session_window)
         # For each key and lock, its changes in order.
         self._key_changes: dict[bytes, list[KeyChange]] = {}
         self._lock_changes: dict[bytes, list[LockState]] = {}
+
+    def begin_after(self, index: int, items: Iterable[Item], level: int) -> None:
+        """Begin as a cluster that continues another one, and takes these keys from it."""
+        self.index = self._sessions.horizon = index
+        self.level = level
+        for item in items:
+            self.keys[item.key] = StoredKey(item.value, item.revision, 0)
+            self._note_key(KeyChange(key=item.key, value=item.value, revision=item.revision))
+        if level > FIRST_LEVEL:
+            # Its time to live is not modeled: if it is too short, a lock gets two holders.
+            self.leases[index] = LeaseRecord(ttl_ms=0, ends_with_keys=False)
+            self.all_locks_lease = index
 
     def apply(self, entry: LogEntry) -> None:
         """Apply the next entry of the log."""
@@ -144,6 +160,14 @@ class ReferenceState:
                 self._run_once(client_stamp, lambda: pack_extended_result(self._run_extended(run)))
 
     # --- what clients may see -----------------------------------------------------------------
+
+    def lasting_items(self) -> list[Item]:
+        """Return the keys that belong to no lease, in their order."""
+        return [
+            Item(key=key, value=stored.value, revision=stored.revision)
+            for key, stored in sorted(self.keys.items())
+            if not stored.lease
+        ]
 
     def key_at(self, key: bytes, revision: int) -> KeyChange | None:
         """Return the change that a key had last at this revision, or None if it did not exist."""
@@ -224,7 +248,7 @@ class ReferenceState:
                 return ConditionFailed(position=position)
         lease, ttl_ms = command.lease, 0
         if command.ttl_ms:
-            lease, ttl_ms = self.index, max(command.ttl_ms, self._shortest_ttl_ms)
+            lease, ttl_ms = self.index, max(command.ttl_ms, self.shortest_ttl_ms)
             has_keys = any(isinstance(one, Put) for one in command.operations)
             self.leases[lease] = LeaseRecord(ttl_ms, ends_with_keys=has_keys)
         count = 0
@@ -308,6 +332,7 @@ class ReferenceState:
 
     def _request_lock(self, command: Lock) -> ExtendedResult:
         self.leases[command.lease].ends_with_keys = False
+        self.longest_ttl_ms = max(self.longest_ttl_ms, self.leases[command.lease].ttl_ms)
         lock = self.locks.setdefault(command.name, LockRecord())
         if lock.holder is None and self.all_locks_lease:
             lock.queue.append(LockRequest(self.all_locks_lease, self.index, UNKNOWN_HOLDER))

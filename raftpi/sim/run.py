@@ -25,6 +25,7 @@ from raftpi.sim.network import NetworkConditions
 from raftpi.sim.node_driver import CodeUnderTest
 from raftpi.sim.plan import KINDS, SECOND_US, PlanOverrides, SimulationPlan, draw
 from raftpi.sim.recorder import Recorder
+from raftpi.sim.recovery_run import RecoveryRun
 from raftpi.sim.trace import VIOLATED, Trace, Verbosity
 from raftpi.sim.virtual_time import DriftingClock, SeededRandom, Violation
 
@@ -152,11 +153,16 @@ class SimulationRun:
         self._coordination = None
         if plan.coordination is not None:
             self._coordination = CoordinationRun(self.cluster, plan, plan.coordination)
+        self._recovery = None
+        if self._coordination is not None and plan.recovery_count:
+            self._recovery = RecoveryRun(self.cluster, plan, self._coordination, self.faults)
 
     def run(self) -> None:
         """Run all parts, and check the result at the end."""
         for node_id in self.cluster.boards:
             self.cluster.start(node_id)
+        if self._recovery is not None:
+            self._recovery.prepare()
         if self._coordination is not None:
             self._coordination.start()
             self.clients = self._coordination.clients
@@ -172,9 +178,12 @@ class SimulationRun:
                 for number in range(1, self.plan.workload.clients + 1)
             ]
         self.faults.begin()
-        for _ in range(FULL_CHECKS):
-            self.cluster.run_for_us(self.plan.faults_us // FULL_CHECKS)
-            self.cluster.check_everything()
+        if self._recovery is not None:
+            self._recovery.run()
+        else:
+            for _ in range(FULL_CHECKS):
+                self.cluster.run_for_us(self.plan.faults_us // FULL_CHECKS)
+                self.cluster.check_everything()
         self._protect_majority()
         if self._coordination is not None:
             self._coordination.stop_faults()

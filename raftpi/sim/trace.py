@@ -160,13 +160,15 @@ class CommitHistory:
     replica that ever existed, by replica id. `on_commit` gets each entry when it is first seen as
     committed, and `on_leader` is called for each leader that is elected.
 
-    Invariant: `_committed[i]` is the term and checksum of the entry at index i + 1, and
-    `_commit_terms[i]` the term in which it was committed.
+    Invariant: `_committed[i]` is the term and checksum of the entry at index i, and
+    `_commit_terms[i]` the term in which it was committed. `last_index` is the highest such index.
     """
 
-    def __init__(self) -> None:
-        self._committed: list[tuple[int, int]] = []
-        self._commit_terms: list[int] = []
+    def __init__(self, snapshot_index: int = 0) -> None:
+        """`snapshot_index`: the log of a cluster that continues another one begins after it."""
+        self.last_index = snapshot_index
+        self._committed: dict[int, tuple[int, int]] = {}
+        self._commit_terms: dict[int, int] = {}
         self._leaders: dict[int, int] = {}
         self._votes: dict[tuple[int, int], int] = {}
         self._digests: dict[int, int] = {}
@@ -184,7 +186,7 @@ class CommitHistory:
     def record_commits(self, state: ReplicaState, verified_index: int) -> int:
         """Check what a replica has committed after `verified_index`; return its commit index."""
         log = state.log
-        known_count = len(self._committed)
+        known_index = self.last_index
         # A leader commits by an entry of its own term (paper 5.4.2). It may have left that term in
         # the same step, so what its current term is now does not tell.
         commit_term = log.term_at(state.commit_index)
@@ -192,17 +194,18 @@ class CommitHistory:
         for index in range(first, state.commit_index + 1):
             entry = log.entry(index)
             found = (entry.term, checksum_of(entry))
-            if index <= len(self._committed):
-                known = self._committed[index - 1]
+            if index <= self.last_index:
+                known = self._committed[index]
                 if known != found:
                     raise Violation(
                         "invariant",
                         f"replica {state.replica_id} committed another entry at {index} than was "
                         f"committed before: of terms {found[0]} and {known[0]}",
                     )
-            elif index == len(self._committed) + 1:
-                self._committed.append(found)
-                self._commit_terms.append(commit_term)
+            elif index == self.last_index + 1:
+                self.last_index = index
+                self._committed[index] = found
+                self._commit_terms[index] = commit_term
                 if self.on_commit is not None:
                     self.on_commit(entry)
                 if entry.configuration is not None:
@@ -213,8 +216,8 @@ class CommitHistory:
                 raise Violation(
                     "invariant", f"replica {state.replica_id} committed {index} after a gap"
                 )
-        if len(self._committed) > known_count:
-            self._check_on_majority(len(self._committed), log.cluster)
+        if self.last_index > known_index:
+            self._check_on_majority(self.last_index, log.cluster)
         return state.commit_index
 
     def _check_on_majority(self, index: int, in_force: Configuration) -> None:
@@ -224,7 +227,7 @@ class CommitHistory:
         the log of the replica that commits it: after a joint configuration has been committed, a
         majority of the new voters is enough.
         """
-        term = self._committed[index - 1][0]
+        term = self._committed[index][0]
         configuration = self.configuration if self.configuration is not None else in_force
         if not self._is_on_majority(index, term, configuration) and (
             in_force is configuration or not self._is_on_majority(index, term, in_force)
@@ -269,14 +272,14 @@ class CommitHistory:
         if self.on_leader is not None:
             self.on_leader()
         log = state.log
-        for index in range(log.first_index, len(self._committed) + 1):
-            if self._commit_terms[index - 1] < term and (
-                log.term_at(index) != self._committed[index - 1][0]
+        for index in range(log.first_index, self.last_index + 1):
+            if self._commit_terms[index] < term and (
+                log.term_at(index) != self._committed[index][0]
             ):
                 raise Violation(
                     "invariant",
                     f"replica {state.replica_id} leads term {term} without entry {index}, which "
-                    f"was committed in term {self._commit_terms[index - 1]} or before",
+                    f"was committed in term {self._commit_terms[index]} or before",
                 )
 
     def record_vote(self, message: NodeMessage) -> None:
@@ -300,14 +303,14 @@ class CommitHistory:
 
     def check_acknowledgement(self, index: int, acks: int, in_force: Configuration) -> None:
         """Check a client's result: committed at `index`, and on the disks of `acks` voters."""
-        if index > len(self._committed):
+        if index > self.last_index:
             raise Violation(
                 "invariant",
                 f"a client was told that {index} is committed, and the log is up to "
-                f"{len(self._committed)}",
+                f"{self.last_index}",
             )
         self._check_on_majority(index, in_force)
-        count = self._count_holders(in_force.voters(), index, self._committed[index - 1][0])
+        count = self._count_holders(in_force.voters(), index, self._committed[index][0])
         if count < acks:
             raise Violation(
                 "invariant",

@@ -8,6 +8,9 @@ from raftpi.sim.plan import PlanOverrides
 # Bugs of this kind are only found by runs with watches, leases and locks. These are short ones.
 COORDINATION = "C"
 COORDINATION_RUNS = PlanOverrides(coordination=True, boards=3, without=("combination",))
+# And bugs of this kind only by runs with restores and recoveries.
+RECOVERY = "R"
+RECOVERY_RUNS = PlanOverrides(recovery=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -15,7 +18,8 @@ class Mutant:
     """A bug; `infect` puts it into the code of this process, where it stays.
 
     `kind` tells what should find it: S an invariant of log or state, L linearizability, V liveness,
-    D a crash or a disk fault, C the coordination of clients: watches, leases and locks.
+    D a crash or a disk fault, C the coordination of clients: watches, leases and locks, R a
+    restore or a recovery.
     """
 
     name: str
@@ -26,7 +30,8 @@ class Mutant:
     @property
     def runs(self) -> PlanOverrides:
         """What is special in the runs that search for this bug."""
-        return COORDINATION_RUNS if self.kind == COORDINATION else PlanOverrides()
+        special = {COORDINATION: COORDINATION_RUNS, RECOVERY: RECOVERY_RUNS}
+        return special.get(self.kind, PlanOverrides())
 
 
 CATALOGUE: dict[str, Mutant] = {}

@@ -55,6 +55,11 @@ def add_sim(commands: "Commands") -> None:
         help="let the clients use watches, leases, locks and transactions",
     )
     sim.add_argument(
+        "--recovery",
+        action="store_true",
+        help="the same, while an operator restores backups and recovers the cluster",
+    )
+    sim.add_argument(
         "--without",
         metavar="KINDS",
         help="kinds of faults to leave out, separated by commas, like power,loss",

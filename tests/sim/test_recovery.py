@@ -1,0 +1,48 @@
+"""Restores and recoveries at random moments, while clients hold locks and watch."""
+
+import os
+
+import pytest
+
+from raftpi.sim.plan import command_for
+from raftpi.sim.run import run_seed, run_seeds
+from tests.mutants.mutant import RECOVERY_RUNS
+
+QUICK_SEEDS = (3, 5)
+# Some line in their traces has each of these.
+CASES = (
+    "feature level 1",
+    "restores revision",
+    "recovers from",
+    "min_revision=0, longest_ttl_ms=0",
+    "gets a fresh card",
+    "is cut off, and holds a lock",
+    "ends the pause",
+    "has replaced its own",
+)
+
+
+def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
+    lines: list[str] = []
+    for seed in QUICK_SEEDS:
+        report = run_seed(seed, RECOVERY_RUNS, on_line=lines.append)
+        assert not report.failed, f"{command_for(seed, RECOVERY_RUNS)}: {report.text}"
+    assert [case for case in CASES if not any(case in line for line in lines)] == []
+
+
+@pytest.mark.limit_s(0)
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        pytest.param(range(40), marks=pytest.mark.slow),
+        pytest.param(range(40, 3_000), marks=pytest.mark.soak),
+    ],
+)
+def test_more_seeds(seeds: range) -> None:
+    for report in run_seeds(seeds, RECOVERY_RUNS, jobs=os.cpu_count() or 1):
+        assert not report.failed, f"{command_for(report.seed, RECOVERY_RUNS)}: {report.text}"
+
+
+def test_the_same_seed_takes_the_same_course() -> None:
+    assert run_seed(1, RECOVERY_RUNS) == run_seed(1, RECOVERY_RUNS)
+    assert command_for(1, RECOVERY_RUNS) == "raftpi sim --seed 1 --recovery"
