@@ -21,6 +21,7 @@ class ClusterRecord:
         self,
         checks: CoordinationChecks,
         history: CommitHistory,
+        settings: bytes,
         items: Sequence[Item] = (),
         level: int = FIRST_LEVEL,
     ) -> None:
@@ -30,6 +31,7 @@ class ClusterRecord:
         self.longest_ttl_ms = 0
         self.longest_ttl_entry: tuple[int, int] | None = None
         self._checks = checks
+        self._settings = settings
         self._items = items
         self._level = level
         self._entries: list[LogEntry] = []
@@ -40,7 +42,7 @@ class ClusterRecord:
         """Return the state at this index, after further entries that need not be committed."""
         state = ReferenceState(self._checks.reference.shortest_ttl_ms)
         if self.first_index:
-            state.begin_after(self.first_index, self._items, self._level)
+            state.begin_after(self.first_index, self._items, self._level, self._settings)
         for entry in (*self._entries[: index - self.first_index], *then):
             state.apply(entry)
         return state

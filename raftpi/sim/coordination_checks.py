@@ -83,6 +83,10 @@ class CoordinationChecks:
         self.reference = reference
         self._clusters.append((index, reference))
         self._renewed_us[index] = self._now_us()
+        # This lease is the pause of locks. Whoever holds a lock until it ends has an old one.
+        self._trusts[index] = lambda: any(
+            holds() for holders in self._holders.values() for holds in holders.values()
+        )
 
     def reference_at(self, revision: int) -> ReferenceState:
         """Return the state of the cluster to which a revision belongs."""

@@ -58,7 +58,11 @@ class RecoveryRun:
         self._rng = SeededRandom(f"operator {plan.seed}")
         self._operator = Operator(cluster, self._rng.stream("commands"))
         self._boards = list(cluster.boards.values())
-        self._records = [ClusterRecord(self._checks, cluster.context.commit_history)]
+        self._records = [
+            ClusterRecord(
+                self._checks, cluster.context.commit_history, cluster.context.machine_settings
+            )
+        ]
         # Each backup, with the keys that the cluster had at its revision.
         self._backups: list[tuple[KeyFile, list[Item]]] = []
         # The boards that were added to the newest cluster, or are being added.
@@ -88,15 +92,25 @@ class RecoveryRun:
         long_ttl_us = LONG_TTLS * ttl_us
         long_user = self._coordination.add_client(
             LockUser,
-            replace(self._workload, ttl_us=long_ttl_us, hold_us=long_ttl_us, think_us=ttl_us // 10),
+            replace(
+                self._workload,
+                ttl_us=long_ttl_us,
+                hold_us=long_ttl_us,
+                patience_us=long_ttl_us,
+                think_us=ttl_us // 10,
+            ),
         )
         for _ in range(self._plan.recovery_count):
-            # The short time is over before a new cluster grants locks.
-            span_us = self._rng.pick((ttl_us // 4, long_ttl_us))
-            self._wait(span_us)
+            self._wait(ttl_us // 2)
             if self._rng.happens(0.4):
                 self._back_up()
-            cluster.run_until(long_user.has_lock, span_us)
+            # Otherwise the next cluster follows before this one has granted a lock.
+            if self._rng.happens(0.7):
+                cluster.run_until(
+                    lambda: not self._checks.reference.all_locks_lease, 2 * long_ttl_us
+                )
+                cluster.run_until(long_user.has_lock, long_ttl_us)
+                self._wait(ttl_us // 2)
             self._replace_cluster()
             self._rebuild()
         self._wait(ttl_us)
@@ -123,7 +137,7 @@ class RecoveryRun:
         """Stop or lose the boards, and start a new cluster on one of them."""
         cluster, rng = self._cluster, self._rng
         self._records[-1].history.check_all([one.node for one in self._members if one.node])
-        self._cut_off_holders()
+        self._isolate_holders()
         target, *others = rng.sample(self._boards, len(self._boards))
         unreachable = [one for one in others[:1] if rng.happens(0.4) and _needs_others(one)]
         for board in self._boards:
@@ -132,7 +146,7 @@ class RecoveryRun:
                 cluster.isolate(board.node_id)
             else:
                 cluster.crash(board.node_id, hint=rng.happens(0.5), tearing=self._plan.tearing)
-        loss = rng.pick((0.0, 0.3, 1.0))
+        loss = rng.pick((0.0, 0.0, 0.3, 1.0))
         for board in self._boards:
             if board not in unreachable and rng.happens(loss):
                 self._replace_card(board)
@@ -144,7 +158,8 @@ class RecoveryRun:
             _, items = max(sources.values(), key=itemgetter(0))
             made = self._operator.recover(target, list(sources), self._bounds(list(sources)))
         else:
-            backup, items = rng.pick(self._backups)
+            # The first backup knows the least.
+            backup, items = rng.pick((self._backups[0], rng.pick(self._backups)))
             made = self._operator.restore(target, backup, self._bounds([target]))
         self._begin(target, made, items)
 
@@ -185,20 +200,29 @@ class RecoveryRun:
         held, machine = read_held_state(board.device.disk, DIRECTORY)
         _compare("the new cluster", list(machine.lasting_items()), items)
         history = CommitHistory(made.index)
-        self._records.append(ClusterRecord(self._checks, history, items, held.level))
+        history.configuration, history.configuration_index = held.configuration, made.index
+        settings = self._cluster.context.machine_settings
+        self._records.append(ClusterRecord(self._checks, history, settings, items, held.level))
         self._checks.cluster_replaced(self._records[-1].state_at(made.index))
         self._cluster.context.commit_history = board.commit_history = history
         self._faults.quorum_sets = QuorumSets(self._cluster.boards, history)
         self._members = [board]
         board.start()
 
-    def _cut_off_holders(self) -> None:
+    def _isolate_holders(self) -> None:
         """Let the holders of locks often hear nothing of what follows, so that they trust them."""
         for client in self._coordination.clients:
-            if client.has_lock() and self._rng.happens(0.7):
+            if not client.has_lock() or self._rng.happens(0.2):
+                continue
+            machine, ttl_us = client.machine, client.workload.ttl_us
+            if self._rng.happens(0.7):
+                self._operator.note(f"client {client.number} is paused, and holds a lock")
+                machine.pause()
+                self._cluster.scheduler.after(ttl_us, machine.resume)
+            else:
                 self._operator.note(f"client {client.number} is cut off, and holds a lock")
-                client.machine.link.is_cut_off = True
-                self._cluster.scheduler.after(client.workload.ttl_us, client.machine.link.repair)
+                machine.link.is_cut_off = True
+                self._cluster.scheduler.after(ttl_us, machine.link.repair)
 
     def _replace_card(self, board: SimulatedNode) -> None:
         board.log_fault("gets a fresh card")
@@ -216,7 +240,7 @@ class RecoveryRun:
             old.log_fault("is switched on with its old data")
             old.start()
         self._raise_level()
-        if rng.happens(0.2):
+        if rng.happens(0.15):
             self._end_lock_pause()
         count = len(others) if rng.happens(0.7) else rng.below(len(others))
         for board in rng.sample(others, count):

@@ -127,8 +127,9 @@ class ReferenceState:
         self._key_changes: dict[bytes, list[KeyChange]] = {}
         self._lock_changes: dict[bytes, list[LockState]] = {}
 
-    def begin_after(self, index: int, items: Iterable[Item], level: int) -> None:
+    def begin_after(self, index: int, items: Iterable[Item], level: int, settings: bytes) -> None:
         """Begin as a cluster that continues another one, and takes these keys from it."""
+        self._configure(settings)
         self.index = self._sessions.horizon = index
         self.level = level
         for item in items:
@@ -143,8 +144,7 @@ class ReferenceState:
         """Apply the next entry of the log."""
         self.index = entry.index
         if entry.configuration is not None:
-            settings = unpack_settings(entry.configuration.machine_settings)
-            self._sessions.configure(settings.session_limit, settings.session_window)
+            self._configure(entry.configuration.machine_settings)
         elif entry.kind is EntryKind.COMMAND:
             stamp, operation = unpack_command(entry.command)
             self._run_once(stamp, lambda: pack_result(self._run(operation)))
@@ -158,6 +158,10 @@ class ReferenceState:
             elif client_stamp is not None:
                 run = command
                 self._run_once(client_stamp, lambda: pack_extended_result(self._run_extended(run)))
+
+    def _configure(self, packed: bytes) -> None:
+        settings = unpack_settings(packed)
+        self._sessions.configure(settings.session_limit, settings.session_window)
 
     # --- what clients may see -----------------------------------------------------------------
 

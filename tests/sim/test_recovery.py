@@ -1,6 +1,7 @@
 """Restores and recoveries at random moments, while clients hold locks and watch."""
 
 import os
+from dataclasses import replace
 
 import pytest
 
@@ -16,7 +17,7 @@ CASES = (
     "recovers from",
     "min_revision=0, longest_ttl_ms=0",
     "gets a fresh card",
-    "is cut off, and holds a lock",
+    "and holds a lock",
     "ends the pause",
     "has replaced its own",
 )
@@ -41,6 +42,11 @@ def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
 def test_more_seeds(seeds: range) -> None:
     for report in run_seeds(seeds, RECOVERY_RUNS, jobs=os.cpu_count() or 1):
         assert not report.failed, f"{command_for(report.seed, RECOVERY_RUNS)}: {report.text}"
+
+
+def test_a_single_board_is_restored_as_well() -> None:
+    """`--shrink` tries this."""
+    assert run_seed(6, replace(RECOVERY_RUNS, boards=1)).text == ""
 
 
 def test_the_same_seed_takes_the_same_course() -> None:
