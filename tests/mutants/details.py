@@ -17,8 +17,8 @@ from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.feature_level import FeatureLevels
 from raftpi.node.leases import LeaseTimers
 from raftpi.node.watches import Watches
-from raftpi.recovery import new_cluster
-from tests.mutants.mutant import CATALOGUE, COORDINATION, Mutant
+from raftpi.recovery import new_cluster, restore
+from tests.mutants.mutant import CATALOGUE, COORDINATION, RECOVERY, Mutant
 
 # The function, the text in it and its replacement, for each mutant of this file.
 CHANGES: dict[str, tuple[Callable[..., Any], str, str]] = {}
@@ -187,6 +187,38 @@ mistake(
     "horizon=index",
     "horizon=state.revision",
     kind="L",
+)
+mistake(
+    "pause_of_backup",
+    "a restore takes the pause of locks from the backup, although the directory knows a longer one",
+    restore.restore_backup,
+    "longest_ttl_ms=known.longest_ttl_ms",
+    "longest_ttl_ms=max(header.longest_ttl_ms, bounds.longest_ttl_ms)",
+    kind=RECOVERY,
+)
+mistake(
+    "level_of_backup",
+    "a backup of feature level 1 is restored without a pause, although there were locks later",
+    restore.restore_backup,
+    "level=known.level",
+    "level=header.level",
+    kind=RECOVERY,
+)
+mistake(
+    "revisions_of_backup",
+    "a second restore on empty cards begins no higher than the first, whatever the operator says",
+    restore.restore_backup,
+    "revision=known.min_revision",
+    "revision=header.revision",
+    kind=RECOVERY,
+)
+mistake(
+    "no_reset_after_restore",
+    "a watch continues in a new cluster without a reset",
+    History.changes_since,
+    "if watch.after < self.begin:",
+    "if self.begin >> 40 << 40 <= watch.after < self.begin:",
+    kind=RECOVERY,
 )
 mistake(
     "set_aside_revisions_reused",
