@@ -81,7 +81,7 @@ CAUGHT: dict[str, str] = {
     "requests_forgotten": "seed 5",
     "rest_discarded": "tests/storage/test_recovery_damage.py::test_every_byte_flipped_is_refused_or_harmless[1]",
     "retried_as_new": "seed 5",
-    "revisions_of_backup": "seed 0",
+    "revisions_of_backup": "seed 3",
     "sent_a_batch_early": "tests/raft/test_driver.py::test_an_acknowledgement_is_sent_once_its_entries_are_durable",
     "sent_after_refusal": "tests/raft/test_driver.py::test_a_durable_vote_releases_no_acknowledgement_of_a_failed_write",
     "sent_at_refusal": "tests/raft/test_driver.py::test_messages_that_wait_for_a_failed_write_are_never_sent",
