@@ -52,7 +52,8 @@ def split_remedy(clusters: list[list[NodeInCluster]], local_directory: str = "")
     return (
         "Keep the cluster that has the writes you need. To keep that of "
         f"{_names(clusters[0])}, {steps}. The data of the others is moved to set-aside-N in their "
-        "data directories"
+        "data directories. Stop programs that hold locks first, because no cluster knows the "
+        "locks of another. Restart all programs afterwards, because revisions may be lower then"
     )
 
 

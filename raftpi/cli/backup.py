@@ -256,6 +256,8 @@ def statuses_with_data(client: "Client") -> list[NodeStatus]:
     statuses = [status for status in client.status() if status.applied_index]
     if not statuses:
         raise Unavailable("no node that answers has any keys yet")
+    if len({status.cluster_id for status in statuses}) > 1:
+        print_note("the boards are separate clusters, and only one is read: see `raftpi status`")
     return statuses
 
 

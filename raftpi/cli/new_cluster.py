@@ -6,8 +6,9 @@ from contextlib import contextmanager
 from random import SystemRandom
 from typing import TYPE_CHECKING
 
-from raftpi.cli.output import print_json, print_line, shown_duration
+from raftpi.cli.output import counted_keys, print_json, print_line, shown_duration
 from raftpi.cli.target import ConfiguredTarget, as_owner, start_daemon
+from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL
 from raftpi.errors import DirectoryRefused, UsageError
 from raftpi.kv.validation import TTL_LIMIT_MS
 from raftpi.recovery.bounds import Bounds, operator_bounds
@@ -43,6 +44,17 @@ def changing(target: Target) -> Iterator[None]:
         if not lock_holder(f"{target.data}/lock"):
             raise
         raise DirectoryRefused(f"{refusal}. To stop it, run `{target.stop_command}`") from None
+
+
+def origin_note(key_count: int, place: str, level: int, made: NewCluster) -> str:
+    """Return where the keys come from. `level` is the feature level that they had there."""
+    note = f"{counted_keys(key_count)} {'was' if key_count == 1 else 'were'} taken from {place}"
+    if level == FIRST_LEVEL and made.lock_pause_ms:
+        note += (
+            f". The feature level rises to {COORDINATION_LEVEL}, which the pause of locks needs: "
+            "a release that knows only the first level cannot join"
+        )
+    return note
 
 
 def start_and_print(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NoReturn
 from raftpi.errors import UsageError
 
 # Longer names first, because the others are their ends.
-UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0}
+UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 NARROWEST_COLUMNS, USUAL_COLUMNS, WIDEST_COLUMNS = 20, 80, 100
 
 

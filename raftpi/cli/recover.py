@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli import connection
-from raftpi.cli.new_cluster import changing, given_bounds, new_id, start_and_print
+from raftpi.cli.new_cluster import changing, given_bounds, new_id, origin_note, start_and_print
 from raftpi.cli.output import columns, print_json, print_line, print_note, repeatable
 from raftpi.cli.target import REQUEST_TIMEOUT_S, ConfiguredTarget, find_target, statuses_of
 from raftpi.coordination import FIRST_LEVEL
@@ -196,7 +196,7 @@ def _make(
     bounds = highest(bounds, bounds_in(RealDisk(), target.other_data))
     with changing(target):
         made = recover_cluster(RealDisk(), target, survey, bounds=bounds, new_id=new_id)
-    note = f"{best.key_count} keys were taken from {best.path}"
+    note = origin_note(best.key_count, best.path, best.level, made)
     return start_and_print(arguments, target, made, note)
 
 

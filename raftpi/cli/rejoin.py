@@ -18,7 +18,13 @@ from raftpi.cli.target import (
 )
 from raftpi.errors import DirectoryRefused, Refused, Timeout, Unavailable
 from raftpi.fsck.repair import check_directory_state, set_aside
-from raftpi.recovery.rejoin import check_set_aside, is_temporary, next_step, why_left_running
+from raftpi.recovery.rejoin import (
+    check_set_aside,
+    is_temporary,
+    next_step,
+    unknown_cluster_warning,
+    why_left_running,
+)
 from raftpi.recovery.target import Target
 from raftpi.storage.real_disk import RealDisk
 
@@ -92,8 +98,9 @@ def _set_aside(
         _check_key(target)
         until_us = min(deadline_us, clock.now_us() + int(ELECTION_TIMEOUT_S * 1_000_000))
         while True:
+            statuses = statuses_of(client)
             try:
-                check_set_aside(target, found, statuses_of(client), is_forced=is_forced)
+                check_set_aside(target, found, statuses, is_forced=is_forced)
                 break
             except Unavailable:
                 if clock.now_us() >= until_us:
@@ -104,6 +111,9 @@ def _set_aside(
     finally:
         lock.release()
     print_note(f"the old data is saved in {kept}")
+    warning = unknown_cluster_warning(found, statuses)
+    if warning:
+        print_note(warning)
     return kept
 
 

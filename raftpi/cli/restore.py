@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import open_client
 from raftpi.cli.import_keys import open_keys, write_differences
-from raftpi.cli.new_cluster import changing, given_bounds, new_id, start_and_print
-from raftpi.cli.output import counted_keys, repeatable
+from raftpi.cli.new_cluster import changing, given_bounds, new_id, origin_note, start_and_print
+from raftpi.cli.output import repeatable
 from raftpi.cli.target import REQUEST_TIMEOUT_S, ConfiguredTarget, find_target
 from raftpi.config.file import load_config
 from raftpi.daemon.memory import limit_of_data
@@ -80,7 +80,7 @@ def _restore_all(arguments: "Namespace", source: KeyFile, header: BackupHeader) 
             new_id=new_id,
             limit_bytes=limit_bytes,
         )
-    note = f"{counted_keys(source.count)} were taken from {arguments.file}, made {header.made}"
+    note = origin_note(source.count, f"{arguments.file}, made {header.made}", header.level, made)
     return start_and_print(arguments, target, made, note)
 
 

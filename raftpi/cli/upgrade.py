@@ -50,7 +50,8 @@ def advice(statuses: "Collection[NodeStatus]") -> str:
     known = {one.name: one.known_level for one in statuses}
     highest = max(known.values(), default=0)
     level = max((one.level for one in statuses), default=0)
-    if highest <= level:
+    # A node without data does not know the level of its cluster yet.
+    if highest <= level or not any(one.applied_index for one in statuses):
         return ""
     old = [name for name, level in known.items() if level < highest]
     finish = "run `raftpi upgrade finish`"

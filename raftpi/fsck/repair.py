@@ -191,6 +191,7 @@ class DirectoryState:
     `is_fresh`: it contains nothing that a node must remember. `fault` is why no node can start with
     it, or "". `replica_id` and `cluster_id` are those of its owner, or 0 if unknown.
     `is_only_copy`: the node is the only member of a cluster that `found_cluster` has made.
+    `snapshot_index` is that of its snapshot, or 0.
     """
 
     is_fresh: bool
@@ -198,6 +199,7 @@ class DirectoryState:
     replica_id: int = 0
     cluster_id: int = 0
     is_only_copy: bool = False
+    snapshot_index: int = 0
 
 
 def check_directory_state(disk: Disk, path: str, node_id: int) -> DirectoryState:
@@ -246,6 +248,7 @@ def check_directory_state(disk: Disk, path: str, node_id: int) -> DirectoryState
         is_only_copy=last is not None and bool(last.replaced_clusters) and len(last.members) == 1,
         replica_id=replica_id,
         cluster_id=found.identity.cluster_id,
+        snapshot_index=snapshot.index if snapshot is not None else 0,
     )
 
 

@@ -13,6 +13,7 @@ from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Refused, Unavailable
 from raftpi.fsck.repair import DirectoryState
 from raftpi.recovery.target import Target
+from raftpi.several_clusters import NodeInCluster, clusters_of
 from raftpi.status import NodeStatus
 
 # In a leader's refusal if it may accept the same change a moment later. Leaders of release 4adea4d
@@ -31,6 +32,9 @@ TEMPORARY_REFUSALS = (
 
 def why_left_running(target: Target, statuses: Sequence[NodeStatus]) -> str:
     """Return why the daemon that uses the directory need not be stopped, or "" if it must."""
+    clusters = clusters_of(NodeInCluster(one.id, one.name, one.cluster_id) for one in statuses)
+    if any(node.id == target.node_id for cluster in clusters[1:] for node in cluster):
+        return ""  # it may lead, but not the cluster that `raftpi status` advises to keep
     if _has_vote_of_leader(target, statuses):
         # To stop it now, only to run this again, could take the majority from the cluster.
         return f"{target.name} runs as a member of the cluster: nothing was changed"
@@ -80,6 +84,19 @@ def check_set_aside(
             f"`raftpi fsck --repair --from PEER {target.data}`. --force replaces it anyway; "
             "data that only this node has is then lost"
         )
+
+
+def unknown_cluster_warning(found: DirectoryState, statuses: Sequence[NodeStatus]) -> str:
+    """Return a warning if the leader's cluster was made without knowing that of the directory."""
+    leader = leader_of(statuses)
+    if leader is None or found.cluster_id in (0, leader.cluster_id):
+        return ""
+    if found.snapshot_index // RECOVERED_INDEX_STEP < leader.commit_index // RECOVERED_INDEX_STEP:
+        return ""
+    return (
+        f"the cluster of {leader.name} does not know the locks and revisions of this data. Restart "
+        "the programs that have used it: a lock may have two holders, and revisions may be lower"
+    )
 
 
 def why_not_without(statuses: Sequence[NodeStatus], node_id: int) -> str:

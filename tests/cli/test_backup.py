@@ -381,3 +381,9 @@ def test_endless_input_is_refused(
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(EndlessZeros())))
     code, _, err = run(*words.split())
     assert (code, err.count("\n")) == (1 if words == "put a -" else 2, 1)
+
+
+def test_separate_clusters_are_named(client: Store, run: Run, tmp_path: Path) -> None:
+    client.members[0] = replace(client.members[0], cluster_id=12345)
+    code, _, err = run("backup", str(tmp_path / "keys.jsonl"))
+    assert (code, "separate clusters" in err) == (0, True)

@@ -383,6 +383,10 @@ def test_the_option_for_a_failed_entry_loses_nothing_without_one(words, run, tmp
     assert run("export", BEFORE)[0] == 2
 
 
+def test_a_pause_for_data_of_the_first_level_says_that_the_level_rises(words, run) -> None:
+    assert "The feature level rises to 2" in run(*words, "--longest-ttl", "1h", *MAKE)[1]
+
+
 def test_the_highest_bounds_of_the_operator_count(words, run, tmp_path) -> None:
     bounds = ["--longest-ttl", "19", "--longest-ttl", "950ms"]
     bounds += ["--min-revision", str(5 * RECOVERED_INDEX_STEP), "--min-revision", "3"]

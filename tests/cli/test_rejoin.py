@@ -13,7 +13,9 @@ import pytest
 from raftpi.cli import rejoin as command
 from raftpi.cli.target import as_owner
 from raftpi.errors import Refused, UsageError
-from raftpi.recovery.rejoin import why_not_without
+from raftpi.fsck.repair import DirectoryState
+from raftpi.recovery.rejoin import unknown_cluster_warning, why_left_running, why_not_without
+from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus, PeerStatus
 from raftpi.transport.keys import (
     Trust,
@@ -311,3 +313,23 @@ def test_as_owner_of_a_missing_directory_changes_nothing(tmp_path: Path) -> None
     before = os.geteuid(), os.getegid()
     with as_owner(str(tmp_path / "missing")):
         assert (os.geteuid(), os.getegid()) == before
+
+
+TARGET = Target(node_id=3, name="pi3", data="/data")
+
+
+def test_the_leader_of_a_separate_cluster_must_be_stopped_like_any_other_node() -> None:
+    alone = status(3, role="leader", cluster_id=8, commit_index=3 << 40, quorum_silence_us=0)
+    assert "runs as a member" in why_left_running(TARGET, [alone])
+    assert why_left_running(TARGET, [leading(cluster_id=7), alone]) == ""
+
+
+@pytest.mark.parametrize(
+    ("cluster_id", "step", "warns"), [(8, 0, False), (8, 1, True), (8, 2, True), (7, 1, False)]
+)
+def test_data_that_the_new_cluster_did_not_know_is_named(cluster_id, step, warns) -> None:
+    found = DirectoryState(
+        is_fresh=False, fault="", cluster_id=cluster_id, snapshot_index=step << 40
+    )
+    warning = unknown_cluster_warning(found, [leading(cluster_id=7, commit_index=(1 << 40) + 5)])
+    assert ("two holders" in warning) == warns
