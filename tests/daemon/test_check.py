@@ -1,5 +1,7 @@
 """`raftpi node --check` ends as a start would, and changes nothing."""
 
+import errno
+import os
 import socket
 from pathlib import Path
 
@@ -68,11 +70,35 @@ def test_the_data_of_another_node(config: str, tmp_path: Path) -> None:
     assert run(config, check=True) == 11
 
 
-def test_a_port_in_use_is_a_mistake_unless_the_daemon_runs(
-    config: str, tmp_path: Path, port: int
+def test_a_port_in_use_is_a_warning_unless_the_daemon_of_this_data_runs(
+    config: str, tmp_path: Path, port: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with socket.create_server(("127.0.0.1", node_ports(port, 1)[1])):
-        assert run(config, check=True) == 13
+        assert run(config, check=True) == 0
+        assert "is in use, which is normal" in capsys.readouterr().err
         running = open_data(tmp_path, 1)
         assert run(config, check=True) == 0
+        assert "is in use" not in capsys.readouterr().err
         running.close()
+
+
+def test_what_the_user_may_not_read_is_a_warning_and_the_rest_is_checked(
+    config: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_data(tmp_path, 1).close()
+
+    def refusing(function):  # root, who may run this test, can read a file of any mode
+        def call(path, *arguments, **options):
+            if str(path).endswith(("node.key", "identity")):
+                raise PermissionError(errno.EACCES, "Permission denied")
+            return function(path, *arguments, **options)
+
+        return call
+
+    monkeypatch.setattr(os, "open", refusing(os.open))
+    monkeypatch.setattr(Path, "open", refusing(Path.open))
+    assert run(config, check=True) == 0
+    err = capsys.readouterr().err
+    assert (err.count("run this with sudo"), "dmesg" in err) == (2, False)
+    (tmp_path / "trusted.toml").write_text("[[node")
+    assert run(config, check=True) == 16
