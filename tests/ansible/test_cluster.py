@@ -205,6 +205,10 @@ def test_an_entry_that_cannot_be_applied_needs_a_new_cluster_and_consent(voters)
     assert found["lines"][0].endswith("8 cannot be applied (a bug), entries that would be lost: 2")
     found = plugin.remains(BOARDS, hostvars, before_failed_entry=True)
     assert (found["state"], found["lost"]) == ("lost", [])
+    held["running"] = [{"node": "pi2", "role": "leader"}]
+    hostvars["h2"] = {"_raftpi_reached": {"stdout": json.dumps(held)}}
+    for consent in (False, True):
+        assert plugin.remains(BOARDS, hostvars, consent)["state"] == "works"
 
 
 def test_there_is_no_new_cluster_without_need_or_data() -> None:

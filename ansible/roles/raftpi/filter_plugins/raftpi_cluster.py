@@ -113,8 +113,8 @@ def remains(boards, hostvars, before_failed_entry=False):
     `lost` those of them that are off or have no data. `lines` says what each board holds. `state`:
 
     - empty: no board has data that can be read
+    - works: there is a leader, or the best board needs no others and has no failed entry
     - failed: the best data has an entry that cannot be applied; `lost` with `before_failed_entry`
-    - works: there is a leader, or the best board needs no others
     - stopped: enough boards have data for a majority
     - lost: only a new cluster can help
     """
@@ -150,9 +150,11 @@ def remains(boards, hostvars, before_failed_entry=False):
     )
     others = [name for name in best["voters"] if name != best["name"]]
     lost = [name for name in others if name not in [one["name"] for one in held]]
-    if best.get("failed_entry"):
+    if "leader" in [node["role"] for node in running]:
+        state = "works"
+    elif best.get("failed_entry"):
         state = "lost" if before_failed_entry else "failed"
-    elif not others or "leader" in [node["role"] for node in running]:
+    elif not others:
         state = "works"
     else:
         state = "lost" if 2 * len(lost) >= len(best["voters"]) else "stopped"
