@@ -248,10 +248,10 @@ def judge_processor(time_us: int) -> CheckResult:
 # --- watchdog -------------------------------------------------------------------------------
 
 WATCHDOG_NAME = "watchdog"
-# The file and the time of the playbook, so that neither overrides the other.
+# The playbook may delete its own file, raftpi.conf. That one sorts later, so it overrides this one.
 WATCHDOG_REMEDY = (
-    "write RuntimeWatchdogSec=14s below [Manager] in /etc/systemd/system.conf.d/raftpi.conf, "
-    "then run: sudo systemctl daemon-reexec"
+    "write RuntimeWatchdogSec=14s below [Manager] in "
+    "/etc/systemd/system.conf.d/raftpi-local.conf, then run: sudo systemctl daemon-reexec"
 )
 _UNITS_S = {
     "us": 1e-6,

@@ -37,6 +37,7 @@ REPOSITORY_PATH = re.compile(r"\b(?:ansible|scripts|docs|systemd|raftpi|tests)/[
 # Files that the reader creates.
 READERS_FILES = {"inventory.yml"}
 READERS_PATHS = {
+    "/etc/systemd/journald.conf.d/raftpi-local.conf",
     "/opt/raftpi/releases/manual",
     "/etc/raftpi/web.pem",
     "/etc/sudoers.d/010_anna-nopasswd",

@@ -276,11 +276,10 @@ def test_a_watchdog_that_is_off_gets_advice(tmp_path: Path, answer: str) -> None
     assert "RuntimeWatchdogSec=14s" in finding.remedy
 
 
-def test_the_remedy_has_the_file_and_the_time_of_the_playbook(tmp_path: Path) -> None:
+def test_the_remedy_has_the_time_of_the_playbook(tmp_path: Path) -> None:
     role = ROOT / "ansible/roles/raftpi"
-    time_s, path = re.findall(r"=(\d+)s .* (/etc/\S+),", watchdog_result(tmp_path, "0").remedy)[0]
+    (time_s,) = re.findall(r"=(\d+)s ", watchdog_result(tmp_path, "0").remedy)
     assert f"raftpi_watchdog_s: {time_s}\n" in (role / "defaults/main.yml").read_text()
-    assert f"dest: {path}\n" in (role / "tasks/board.yml").read_text()
 
 
 def test_without_systemd_the_watchdog_is_unknown(tmp_path: Path) -> None:
