@@ -36,13 +36,15 @@ def new_file(
     mode: int | None = None,
     owner: tuple[int, int] | None = None,
     rename: Callable[[Path], object] | None = None,
+    must_sync_name: bool = True,
 ) -> Iterator[BinaryIO]:
     """Open a file that replaces `path` at the end of the block, and is on disk then.
 
     An exception in the block deletes it. Raises OSError. `owner` is (uid, gid). At no time can
     anyone read the content who may not read the finished file. Without `mode`, the file has the
     usual one for new files, as the umask allows; see also `set_mode`. `rename` gives the finished
-    file another name than `path`, in the same directory.
+    file another name than `path`, in the same directory. Without `must_sync_name`, it is no error
+    if the directory has no sync or may not be read, as on some network drives.
     """
     temporary = path.with_name(f".{path.name[:_NAME_CHARACTERS]}.{os.urandom(8).hex()}")
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -69,7 +71,11 @@ def new_file(
         if isinstance(error, OSError):
             error.filename = str(path)  # errors of `write` and `fsync` name no file
         raise
-    sync_directory(path.parent)
+    try:
+        sync_directory(path.parent)
+    except OSError as error:
+        if must_sync_name or error.errno not in _UNSUPPORTED:
+            raise
 
 
 def rename_to_free(path: Path, names: Iterable[str]) -> Path:
@@ -108,7 +114,7 @@ def set_mode(descriptor: int, mode: int) -> None:
 
 
 def sync_directory(path: Path) -> None:
-    """Make the names in a directory durable, if it can be synced at all. Raises OSError."""
+    """Make the names in a directory durable. Raises OSError."""
     try:
         directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
@@ -116,6 +122,5 @@ def sync_directory(path: Path) -> None:
         finally:
             os.close(directory)
     except OSError as error:
-        if error.errno not in _UNSUPPORTED:
-            error.filename = str(path)
-            raise
+        error.filename = str(path)
+        raise

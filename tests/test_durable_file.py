@@ -1,5 +1,6 @@
 """After a replaced file, a power cut cannot bring the old one back."""
 
+import errno
 import os
 import stat
 from collections.abc import Callable
@@ -8,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from raftpi.durable_file import replace_file
+from raftpi.errors import RaftpiError
 from raftpi.local_cluster.files import ClusterRecord, write_record
-from raftpi.transport.keys import Trust, write_trust
+from raftpi.transport.keys import Trust, make_key_pair, write_key, write_trust
 from raftpi.web.tokens import add_token, remove_token
 from tests.local_cluster.test_files import RECORD
 from tests.transport.test_trusted_toml import PUBLIC, node
@@ -55,6 +57,26 @@ def test_the_directory_is_synced_after_the_file_was_replaced(
     steps = Steps(monkeypatch)
     write(tmp_path)
     assert steps.taken == ["sync file", "replace", "sync directory"]
+
+
+def new_key(directory: Path) -> None:
+    write_key(directory / "node.key", make_key_pair())
+
+
+@pytest.mark.parametrize("code", [errno.EACCES, errno.EPERM, errno.EINVAL])
+@pytest.mark.parametrize("write", [revoke_token, replace_trust, new_key])
+def test_keys_and_tokens_need_a_directory_that_can_be_synced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, write: Callable[[Path], None], code: int
+) -> None:
+    add_token(tmp_path / "tokens.toml", "anna", "admin")
+
+    def sync(descriptor: int) -> None:
+        if stat.S_ISDIR(os.fstat(descriptor).st_mode):
+            raise OSError(code, "no sync")
+
+    monkeypatch.setattr(os, "fsync", sync)
+    with pytest.raises(RaftpiError, match="no sync"):
+        write(tmp_path)
 
 
 def test_a_failed_write_keeps_the_old_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

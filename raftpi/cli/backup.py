@@ -202,6 +202,7 @@ def _save(
     """Write a backup that gets its name once it is on disk and was read back.
 
     It replaces `path`, or with `names` takes the first of them that is free in that directory.
+    Then root gives it to the owner of the directory.
     """
 
     def rename(finished: Path) -> None:
@@ -210,7 +211,12 @@ def _save(
 
     with KeySpool(roomier_directory(str(path.parent))) as keys:
         header = _read_all(arguments, keys)
-        with new_file(path, mode=0o600, rename=rename) as file:
+        with new_file(path, mode=0o600, rename=rename, must_sync_name=False) as file:
+            if names is not None and os.geteuid() == 0:
+                # The timer and the daemon must read it. A network drive may refuse this.
+                with suppress(OSError):
+                    directory = path.parent.stat()
+                    os.fchown(file.fileno(), directory.st_uid, directory.st_gid)
             count = _write(file, header, keys, is_compressed)
             os.fsync(file.fileno())
             found = os.fstat(file.fileno())

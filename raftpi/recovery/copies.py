@@ -9,7 +9,7 @@ The daemon imports this module, so it imports little: `backup_file` loads OpenSS
 import re
 import time
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -88,12 +88,14 @@ def _date_in_name_s(name: str) -> float:
         return float("inf")
 
 
-def newest_age_s(copies: Iterable[Copy], cluster_id: int, now_s: float) -> float | None:
+def newest_age_s(copies: Sequence[Copy], cluster_id: int, now_s: float) -> float | None:
     """Return the age of the newest copy of this cluster, or None if no copy has a known one.
 
-    A private copy counts: `sudo raftpi backup` makes files that the daemon cannot read.
+    A private copy may be of any cluster, and the daemon can read those of the timer. So private
+    ones count only if there are no others: then the board's backups are made by another user.
     """
-    ours = (copy for copy in copies if copy.cluster_id == cluster_id or copy.is_private)
+    is_all_private = all(copy.is_private for copy in copies)
+    ours = (copy for copy in copies if copy.cluster_id == cluster_id or is_all_private)
     return min((age_s for copy in ours if (age_s := copy.age_s(now_s)) is not None), default=None)
 
 

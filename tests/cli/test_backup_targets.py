@@ -153,6 +153,18 @@ def test_old_copies_go_if_a_directory_has_no_sync_but_not_if_that_fails(
     assert old.exists() == bool(expected)
 
 
+def test_root_gives_a_copy_to_the_owner_of_the_directory(
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    owners = []
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setattr(os, "fchown", lambda _descriptor, *owner: owners.append(owner))
+    assert run("backup", str(tmp_path))[0] == run("backup", str(tmp_path / "keys"))[0] == 0
+    assert owners == [(tmp_path.stat().st_uid, tmp_path.stat().st_gid)]
+    monkeypatch.setattr(os, "fchown", failing(errno.EPERM))
+    assert run("backup", str(tmp_path))[0] == 0
+
+
 def test_the_longest_name_is_possible(run: Run, tmp_path: Path) -> None:
     assert run("backup", str(tmp_path / ("k" * 255)))[0] == 0
 

@@ -80,6 +80,7 @@ def test_the_age_is_that_of_a_copy_of_this_cluster_with_a_possible_date(tmp_path
     assert newest_age_s(copies_in(tmp_path), CLUSTER, NOW_S) == 9 * DAY_S
     private = replace(copies_in(tmp_path)[1], cluster_id=None, is_private=True)
     assert newest_age_s([private], CLUSTER, NOW_S) == 60
+    assert newest_age_s([private, *copies_in(tmp_path)], CLUSTER, NOW_S) == 9 * DAY_S
     save_copy(tmp_path, NOW_S + 10)  # by a board whose clock is a little ahead
     assert newest_age_s(copies_in(tmp_path), CLUSTER, NOW_S) == 0
 
