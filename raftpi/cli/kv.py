@@ -235,7 +235,7 @@ def txn(arguments: "Namespace") -> int:
     from raftpi.json_documents import parse_transaction
     from raftpi.json_input import read_object
 
-    command = parse_transaction(read_object(_standard_input(), "standard input"))
+    command = parse_transaction(read_object(_standard_input("the transaction"), "standard input"))
     with connect(arguments) as client:
         result = client.submit_command(command)
     if isinstance(result, Changed):
@@ -302,7 +302,7 @@ def _value(text: str) -> bytes:
         return os.fsencode(text)
     from raftpi.json_input import MAX_VALUE_BYTES
 
-    value = _standard_input().read(MAX_VALUE_BYTES + 1)
+    value = _standard_input("the value -").read(MAX_VALUE_BYTES + 1)
     if len(value) > MAX_VALUE_BYTES:
         raise Refused(
             f"the value has more than {MAX_VALUE_BYTES} bytes, which no cluster allows "
@@ -311,7 +311,7 @@ def _value(text: str) -> bytes:
     return value
 
 
-def _standard_input() -> "IO[bytes]":
+def _standard_input(content: str) -> "IO[bytes]":
     if sys.stdin is None:
-        raise UsageError("the value - is read from standard input, but that is closed")
+        raise UsageError(f"{content} is read from standard input, but that is closed")
     return sys.stdin.buffer

@@ -63,11 +63,14 @@ def print_json(value: object) -> None:
 
 
 def json_line(value: object) -> str:
-    """Return a JSON document on one line, in ASCII unless standard output is UTF-8."""
+    """Return a JSON document on one line, in ASCII unless standard output is a UTF-8 terminal.
+
+    Behind a pipe, a code page could change other letters.
+    """
     import json
 
     is_utf8 = (sys.stdout.encoding or "").lower().replace("-", "") == "utf8"
-    return json.dumps(value, ensure_ascii=not is_utf8)
+    return json.dumps(value, ensure_ascii=not (is_utf8 and sys.stdout.isatty()))
 
 
 def print_raw(data: bytes) -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from raftpi.cli.main import main
 from raftpi.client import Entry
+from tests.cli.conftest import Run
 from tests.cli.fake_client import FakeClient
 from tests.local_cluster.stand_in import status_of
 
@@ -49,6 +50,15 @@ def test_characters_that_a_terminal_lacks_are_replaced(
     assert delay in printed(("status",), encoding, monkeypatch)
 
 
+def test_json_has_other_letters_only_on_a_terminal(
+    client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.items[b"k"] = Entry(key=b"k", value="Я".encode(), revision=1)
+    assert r'"value": "\u042f"' in run("list", "--json")[1]
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    assert '"value": "Я"' in run("list", "--json")[1]
+
+
 def test_a_closed_standard_output_discards_the_text(
     client: FakeClient, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -68,6 +78,8 @@ def test_a_closed_standard_input_writes_nothing(
     assert main(["put", "k", "-"]) == 2
     assert client.items == {}
     assert "standard input, but that is closed" in capsys.readouterr().err
+    assert main(["txn"]) == 2
+    assert "the transaction is read from standard input" in capsys.readouterr().err
 
 
 def run_completion(stdout: int) -> tuple[int, str]:
