@@ -17,6 +17,7 @@ from raftpi.command import Delete, Put
 from raftpi.coordination import TRANSACTION_COUNT, KeyChange, Transaction
 from raftpi.errors import RaftpiError, Refused, UsageError
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.salvage import SeveralBackups
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -63,6 +64,8 @@ def open_keys(
             file = cast(IO[bytes], _SeekablePipe(file, copy))
         try:
             source = KeyFile(file, name, skips_damage=skips_damage, is_object=is_object)
+        except SeveralBackups:
+            raise
         except Refused as damage:
             way_out = "" if skips_damage else ", or read what is left with --skip-damaged"
             raise Refused(

@@ -18,19 +18,29 @@ from raftpi.command import Item
 from raftpi.errors import NewerVersion, Refused, UsageError
 from raftpi.json_documents import entry_document
 from raftpi.json_input import CHUNK_BYTES, JsonReader, decoded, encoding_of
-from raftpi.recovery.key_documents import KeyDocuments, item_of, original_letters
-from raftpi.recovery.salvage import Salvage
+from raftpi.recovery.key_documents import (
+    FORMAT,
+    KeyDocuments,
+    is_header,
+    is_printed,
+    item_of,
+    original_letters,
+)
+from raftpi.recovery.salvage import GZIP_MAGIC, Salvage, SeveralBackups
 from raftpi.status import NodeStatus
 
-FORMAT = "raftpi backup"
 VERSION = 1
 # The usual level 6 takes twice the time on a small board, and saves a few percent.
 COMPRESSION = 3
-GZIP_MAGIC = b"\x1f\x8b"
 # More than the last line of a backup has.
 END_BYTES = 256
 # Less than a sector, so that damage behind the first line does not hide it.
 FIRST_BYTES = 256
+# The order in which fields are written. Others follow them.
+_FIELDS = (
+    *("format", "version", "cluster_id", "key", "key_base64", "value", "value_base64", "revision"),
+    *("term", "level", "longest_ttl_ms", "made"),
+)
 
 _encode = json.JSONEncoder().encode
 # As older releases wrote it.
@@ -123,7 +133,7 @@ class KeyFile:
 
         `name` is that of the file, for messages. `is_object`: it is a plain JSON object with a
         field for each key. Raises NewerVersion, and Refused if it is damaged; with `skips_damage`
-        only if no key is left.
+        only if no key is left. Raises SeveralBackups in both cases.
         """
         self._file, self._name, self._is_object = file, name, is_object
         self.header: BackupHeader | None = None
@@ -139,7 +149,7 @@ class KeyFile:
             if skips_damage and self.header is None:
                 self.count = sum(1 for _ in self.items())
         except (Refused, UsageError) as error:
-            if not skips_damage:
+            if not skips_damage or isinstance(error, SeveralBackups):
                 raise
             self._survey(str(error))
 
@@ -167,9 +177,11 @@ class KeyFile:
         """Yield the content from its beginning. Raises Refused."""
         try:
             self._file.seek(0)
-            file = GzipFile(fileobj=self._file, mode="rb") if self._is_compressed else self._file
+            # In contrast to `read`, `read1` returns what is before the damage.
+            is_gzip, file = self._is_compressed, self._file
+            read = GzipFile(fileobj=file, mode="rb").read1 if is_gzip else file.read
             size_bytes = FIRST_BYTES
-            while chunk := file.read(size_bytes):
+            while chunk := read(size_bytes):
                 yield chunk
                 size_bytes = min(2 * size_bytes, CHUNK_BYTES)
         except (EOFError, OSError, zlib.error) as error:
@@ -187,11 +199,16 @@ class KeyFile:
     def _check(self) -> None:
         """Find out whether this is a backup, and if so, check it."""
         try:
-            first = None if self._is_object else next(self._read().documents(), None)
+            first = next(self._read().documents(), None)
         except UsageError as error:
-            self._first_mistake = error  # for `items`
+            self._first_mistake = None if self._is_object else error  # for `items`
             return
-        if isinstance(first, dict) and first.get("format") == FORMAT:
+        if self._is_object:
+            if is_printed(first):
+                raise UsageError(
+                    f"{self._name} is a backup, an export or a listing: import it without --object"
+                )
+        elif is_header(first):
             self.header = self._header(first)
             count = self._count_if_unchanged()
             self.count = self._count_by_content() if count is None else count
@@ -229,20 +246,23 @@ class KeyFile:
     def _count_by_content(self) -> int:
         """Return the number of keys if the checksum is that of the lines, written once more.
 
-        So the encoding, line breaks, white space and messages between the lines do not matter.
+        So the encoding, white space, the order of fields and messages between lines do not matter.
         """
         escaped, unescaped = sha256(), sha256()
         count, end, changed = -1, None, ""
         try:
             for document in self._read().documents():
+                if count >= 0 and is_header(document):
+                    raise SeveralBackups(self._name)
                 if end is not None:
                     raise self._damaged(f"more follows after its last line, in {self._pass.place}")
                 if isinstance(document, dict) and "sha256" in document:
                     end = document
                     continue
                 count += 1
-                text = _encode_unescaped(document)
-                escaped.update(_line(document))
+                ordered = _in_order(document) if isinstance(document, dict) else document
+                text = _encode_unescaped(ordered)
+                escaped.update(_line(ordered))
                 unescaped.update(text.encode(errors="surrogatepass") + b"\n")
                 if not changed and ("\udcff" in text or original_letters(text)):
                     changed = self._pass.place
@@ -264,7 +284,7 @@ class KeyFile:
 
     def _salvage(self) -> Salvage:
         revision = None if self.header is None else self.header.revision
-        return Salvage(self._file, is_compressed=self._is_compressed, revision=revision)
+        return Salvage(self._file, self._name, is_compressed=self._is_compressed, revision=revision)
 
     def _survey(self, reason: str) -> None:
         """Count the keys that are left, and note what is skipped. Raises Refused if none is."""
@@ -279,6 +299,10 @@ class KeyFile:
             f"keys that can be read: {self.count}{stated}. No checksum confirms them, so check "
             "the important ones",
         ]
+
+
+def _in_order(document: dict[str, object]) -> dict[str, object]:
+    return {name: document[name] for name in _FIELDS if name in document} | document
 
 
 def _whole(number: object) -> int:

@@ -9,13 +9,14 @@ import re
 from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, TypeGuard
 
 from raftpi.command import Item
 from raftpi.errors import UsageError
 from raftpi.json_documents import check_fields, parse_data
 from raftpi.json_input import MAX_JSON_BYTES, JsonReader
 
+FORMAT = "raftpi backup"
 EXAMPLE = '{"key": "room/attic", "value": "21.5"}'
 OBJECT_HINT = 'For an object like {"room/attic": "21.5"}, use `raftpi import --object`'
 # Standard error is in the same file after `ssh -t` or `2>&1`.
@@ -23,7 +24,10 @@ MESSAGE = re.compile(r"raftpi: |sudo: |\[sudo[]:]|(Shared c|C)onnection to ")
 MAX_MESSAGE_COUNT = 20
 MAX_FIELD_COUNT = 20
 # The lists of `raftpi list --json`, /v1/kv and etcdctl.
-_LISTS = ("entries", "items", "kvs")
+_OWN_LISTS = ("entries", "items")
+_LISTS = (*_OWN_LISTS, "kvs")
+_KEY_FIELDS = ("key", "key_base64", "value", "value_base64", "revision")
+_STALE_FIELDS = ("stale", "node", "applied")
 _WITHOUT_LIST = re.compile(r'\{\s*"(key|format)"')
 _STRING_OR_SPACE = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|\s+')
 # With these, Windows PowerShell reads the output of programs in America and Western Europe.
@@ -39,6 +43,7 @@ class KeyDocuments:
         self.notes: list[str] = []
         self._reader = reader
         self._is_from_windows = is_from_windows
+        self._is_listing = False
 
     def documents(self) -> Iterator[Any]:
         """Yield the JSON of each key, and that of a backup's first and last line."""
@@ -56,6 +61,11 @@ class KeyDocuments:
                 yield document
         if has_more:
             self.notes.append(f"{reader.name} is only a part: it says that there are more keys")
+        if self._is_listing:
+            self.notes.append(
+                f"{reader.name} is a listing: keys that had a time to live or a lease become "
+                "lasting. `raftpi export` leaves them out"
+            )
 
     def items(self) -> Iterator[Item]:
         """Yield the keys. Raises UsageError, with its place, for the first one that is none."""
@@ -123,6 +133,7 @@ class KeyDocuments:
         for name in reader.fields():
             if name in _LISTS and reader.peek() == "[":
                 has_list = True
+                self._is_listing |= name in _OWN_LISTS
                 yield from self._list()
                 continue
             others[name] = reader.value()
@@ -165,6 +176,21 @@ def original_letters(text: str) -> str:
     return ""
 
 
+def is_header(document: object) -> TypeGuard[dict[str, Any]]:
+    """Return whether this is the first line of a backup."""
+    return isinstance(document, dict) and document.get("format") == FORMAT
+
+
+def is_printed(document: object) -> bool:
+    """Return whether this is a key or a backup's first line, as raftpi or etcdctl prints them."""
+    names = set(document) if isinstance(document, dict) else set()
+    return (
+        {"key", "revision"} <= names <= {*_KEY_FIELDS, *_STALE_FIELDS}
+        or {"key", "mod_revision"} <= names
+        or (is_header(document) and "cluster_id" in names)
+    )
+
+
 def item_of(document: object) -> Item:
     """Return the key that a JSON object of raftpi describes. Raises UsageError."""
     if not isinstance(document, dict):
@@ -172,8 +198,8 @@ def item_of(document: object) -> Item:
     if "key" not in document and "key_base64" not in document:
         raise UsageError(f"it needs key as text, or key_base64. {OBJECT_HINT}")
     given = {name: value for name, value in document.items() if value is not None}
-    stale = ("stale", "node", "applied") if "stale" in given else ()
-    check_fields(given, "key", "key_base64", "value", "value_base64", "revision", *stale)
+    stale = _STALE_FIELDS if "stale" in given else ()
+    check_fields(given, *_KEY_FIELDS, *stale)
     for name in ("key", "value"):
         if not isinstance(given.get(name, given.get(f"{name}_base64")), str):
             raise UsageError(f"it needs {name} as text, or {name}_base64")

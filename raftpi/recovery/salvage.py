@@ -4,16 +4,25 @@ A line has no checksum of its own. It counts as damaged if it is no key, or if i
 or the revisions of a backup. A changed letter that does neither is not found.
 """
 
+import codecs
 import errno
+import re
 import zlib
 from collections.abc import Iterable, Iterator
-from gzip import GzipFile
+from contextlib import suppress
+from itertools import islice
 from typing import IO, Any
 
 from raftpi.command import Item
-from raftpi.errors import UsageError
-from raftpi.json_input import MAX_JSON_BYTES, JsonReader, decoded
-from raftpi.recovery.key_documents import MESSAGE, item_of
+from raftpi.errors import Refused, UsageError
+from raftpi.json_input import MAX_JSON_BYTES, JsonReader
+from raftpi.recovery.key_documents import (
+    FORMAT,
+    MAX_FIELD_COUNT,
+    MESSAGE,
+    item_of,
+    original_letters,
+)
 
 # What the kernel reads at once. A read that fails loses no more.
 PAGE_BYTES = 4096
@@ -23,6 +32,22 @@ MAX_UNREADABLE_BYTES = 16 * 1024 * 1024
 # is found may be wrong too.
 DOUBTFUL_COUNT = 3
 MAX_NOTE_COUNT = 20
+GZIP_MAGIC = b"\x1f\x8b"
+_GZIP_WINDOW_BITS = 16 + zlib.MAX_WBITS
+_ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be")
+# No key or value has this, because their quotation marks are escaped.
+_HEADER = re.compile(rf'"format": ?"{FORMAT}"')
+
+
+class SeveralBackups(Refused):
+    """A file has one backup after another, so it is unknown which one is meant."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(
+            f"{name} holds several backups. Nothing was changed. Each begins with the field "
+            '"format". To take the last one: '
+            """zcat -f FILE | tac | sed '/"format":/q' | tac > last.jsonl"""
+        )
 
 
 class Salvage:
@@ -32,14 +57,22 @@ class Salvage:
     can be read.
     """
 
-    def __init__(self, file: IO[bytes], *, is_compressed: bool, revision: int | None) -> None:
+    def __init__(
+        self, file: IO[bytes], name: str, *, is_compressed: bool, revision: int | None
+    ) -> None:
         """`revision` is that in the first line of a backup, or None without that line."""
         self.notes: list[str] = []
         self.stated_count: int | None = None
         self._file, self._is_compressed, self._revision = file, is_compressed, revision
+        self._name = name
+        # The gzip data has ended without a sign that what it gave is wrong.
+        self._is_cut = False
 
     def items(self) -> Iterator[Item]:
-        """Yield each key that seems right once; with the first line of a backup, in their order."""
+        """Yield each key that seems right once; with the first line of a backup, in their order.
+
+        Raises SeveralBackups.
+        """
         lines = self._entries()
         lines = _unique(lines) if self._revision is None else _ordered(lines)
         if self._is_compressed:
@@ -61,19 +94,29 @@ class Salvage:
             self.notes.append(f"skips lines at {gap_count - MAX_NOTE_COUNT} more places")
         if first:
             self.notes.append(f"skips all from line {first} on" + (f", {before}" if before else ""))
+        elif self._is_cut and self.stated_count is None:
+            self.notes.append(f"skips all {before}")
 
     def _entries(self) -> Iterator[tuple[int, Item | None]]:
         """Yield the number of each line with its key, or with None if it is damaged."""
-        number = 0
+        number, has_begun = 0, False
+        encoding = self._encoding()
         try:
-            for number, line in enumerate(_lines(decoded(self._chunks())), start=1):
-                if not line.strip() or MESSAGE.match(line):
-                    continue
-                document = _document(line)
-                if document.keys() == {"keys", "sha256"} and type(document["keys"]) is int:
+            lines = _lines(codecs.iterdecode(self._chunks(), encoding, "raftpi-input"))
+            for number, text, document in _documents(lines):
+                # It may follow half a line. But damaged gzip data repeats parts of the first one.
+                is_header = (document or not self._is_compressed) and _HEADER.search(text)
+                is_end = document.keys() == {"keys", "sha256"} and type(document["keys"]) is int
+                if (is_header and has_begun) or (is_end and self.stated_count is not None):
+                    raise SeveralBackups(self._name)
+                has_begun |= bool(document)
+                if is_end:
                     self.stated_count = document["keys"]
                 elif "format" not in document:
-                    yield number, self._item(document)
+                    is_changed = encoding != "utf-8" and original_letters(text)
+                    item = None if is_changed else self._item(document)
+                    if item is not None or not self._is_cut:
+                        yield number, item
         except (EOFError, OSError, zlib.error):
             yield number + 1, None
 
@@ -84,13 +127,46 @@ class Salvage:
             return None
         return item if self._revision is None or 1 <= item.revision <= self._revision else None
 
+    def _encoding(self) -> str:
+        """Return the encoding of the first key, because the byte order mark may be lost."""
+        with suppress(EOFError, OSError, zlib.error):
+            for chunk in islice(self._chunks(), MAX_UNREADABLE_BYTES // PAGE_BYTES):
+                for encoding in _ENCODINGS:
+                    if '"key' in chunk.decode(encoding, "replace"):
+                        return encoding
+        return "utf-8"
+
+    def _unpacked(self) -> Iterator[bytes]:
+        """Yield the content of gzip data. Raises zlib.error and EOFError if its end may be wrong.
+
+        GzipFile has the same exception for a wrong checksum and for other data after a right one.
+        """
+        self._is_cut = False
+        member = zlib.decompressobj(_GZIP_WINDOW_BITS)
+        data = end = b""
+        while True:
+            if len(data) < len(GZIP_MAGIC):
+                more = self._file.read(PAGE_BYTES)
+                data, end = data + more, (end + more)[-4:]
+            if member.eof:
+                if not data.startswith(GZIP_MAGIC):
+                    self._is_cut = bool(data)
+                    return
+                member = zlib.decompressobj(_GZIP_WINDOW_BITS)
+            if chunk := member.decompress(data, PAGE_BYTES):
+                yield chunk
+            elif not data and not member.eof:
+                if len(set(end)) == 1:  # not cut off, but overwritten up to its end
+                    raise EOFError
+                self._is_cut = True
+                return
+            data = member.unused_data if member.eof else member.unconsumed_tail
+
     def _chunks(self) -> Iterator[bytes]:
         """Yield the content, with zeros for what the disk cannot read. gzip data ends there."""
         self._file.seek(0)
         if self._is_compressed:
-            unpacked = GzipFile(fileobj=self._file, mode="rb")
-            while chunk := unpacked.read1(PAGE_BYTES):
-                yield chunk
+            yield from self._unpacked()
             return
         offset = failed_bytes = 0
         while True:
@@ -121,6 +197,31 @@ def _lines(chunks: Iterable[str]) -> Iterator[str]:
         if size_bytes > MAX_JSON_BYTES:
             raise EOFError
     yield "".join(pieces)
+
+
+def _documents(lines: Iterable[str]) -> Iterator[tuple[int, str, dict[str, Any]]]:
+    """Yield the number, the text and the object of each line, or {} if it has none.
+
+    The lines from "{" to "}", as `jq .` writes them, count as one if they are an object.
+    """
+    held: list[tuple[int, str]] = []
+    for number, line in enumerate(lines, start=1):
+        text = line.removeprefix("\ufeff").strip()
+        if not text or MESSAGE.match(text):
+            continue
+        if text.startswith("{") or len(held) > MAX_FIELD_COUNT:
+            yield from ((*one, {}) for one in held)
+            held = []
+        if not held and text != "{":
+            yield number, text, _document(text)
+            continue
+        held.append((number, text))
+        if text in ("}", "},"):
+            text = "\n".join(part for _, part in held).removesuffix(",")
+            if document := _document(text):
+                yield held[0][0], text, document
+                held = []
+    yield from ((*one, {}) for one in held)
 
 
 def _document(line: str) -> dict[str, Any]:

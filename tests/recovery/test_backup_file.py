@@ -4,6 +4,7 @@ import errno
 import gzip
 import io
 import json
+import zlib
 from collections.abc import Callable
 from dataclasses import replace
 from hashlib import sha256
@@ -96,7 +97,11 @@ def test_every_damaged_byte_and_every_shortened_file_is_refused() -> None:
         (lambda data: data.replace(b'"version": 1', b'"version": 2'), NewerVersion, "newer"),
         (lambda data: data[: data.rindex(b"{")], Refused, "last line is missing, after 3 keys"),
         (lambda data: data[:-9], Refused, "damaged: line 5: no JSON: Unterminated string"),
-        (lambda data: data + data, Refused, "more follows after its last line, in line 6"),
+        (
+            lambda data: data + entry_line(ITEMS[0]),
+            Refused,
+            "more follows after its last line, in line 6",
+        ),
         (lambda data: data.replace(b": 7}", b": 8}"), Refused, "checksum"),
         (lambda data: data.replace(b"57", b'"x"', 1), Refused, "first line is wrong"),
         (lambda data: gzip.compress(data)[:-20], Refused, "damaged"),
@@ -175,9 +180,11 @@ def through_powershell(data: bytes) -> bytes:
     return data.decode("cp437").replace("\n", "\r\n").encode("utf-16")
 
 
-def through_jq(data: bytes) -> bytes:
+def through_jq(data: bytes, *, sorts: bool = False) -> bytes:
     documents = map(json.loads, data.splitlines())
-    return "\n".join(json.dumps(one, indent=2, ensure_ascii=False) for one in documents).encode()
+    return "\n".join(
+        json.dumps(one, indent=2, ensure_ascii=False, sort_keys=sorts) for one in documents
+    ).encode()
 
 
 def through_terminal(data: bytes) -> bytes:
@@ -201,6 +208,7 @@ HARMLESS = {
     "empty lines": lambda data: b"\n" + data + b"\r\n\n",
     "ssh -t": through_terminal,
     "jq": through_jq,
+    "jq -S": lambda data: through_jq(data, sorts=True),
 }
 
 
@@ -240,6 +248,10 @@ ETCD = ETCD_HEADER + (
 )
 CONSUL = [{"key": "bin", "flags": 7, "value": "/wA="}, {"key": "empty", "flags": 0, "value": ""}]
 PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", "value": ""}]
+LISTING = (
+    "FILE is a listing: keys that had a time to live or a lease become lasting. `raftpi export` "
+    "leaves them out"
+)
 
 
 @pytest.mark.parametrize(
@@ -249,12 +261,12 @@ PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", 
         (json.dumps(CONSUL, indent="\t").encode(), ["keys that lose their flags of Consul: 1"]),
         (
             json.dumps({"items": PAGE, "more": True}).encode(),
-            ["FILE is only a part: it says that there are more keys"],
+            ["FILE is only a part: it says that there are more keys", LISTING],
         ),
         (
             json.dumps({"items": PAGE[:1], "more": True}).encode()
             + json.dumps({"items": PAGE[1:], "more": False}).encode(),
-            [],
+            [LISTING],
         ),
     ],
     ids=["etcd", "Consul", "a page", "all pages"],
@@ -277,6 +289,15 @@ def test_a_plain_object_is_read() -> None:
         b"n": b"1.10",
         b"o": b'{"a b":[1,null]}',
     }
+
+
+def test_what_programs_print_is_no_plain_object() -> None:
+    line = entry_line(ITEMS[0])
+    for data in (line, line * 2, b'{"entries": [%s]}' % line, backup_of([]), ETCD):
+        with pytest.raises(UsageError, match="without --object"):
+            KeyFile(io.BytesIO(data), "FILE", is_object=True)
+    for data in (b'{"key": "a", "value": "b"}', b'{"items": [{"key": "a"}], "revision": 5}'):
+        assert len(list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())) == 2
 
 
 # --- skipping damage ---------------------------------------------------------------------------
@@ -335,6 +356,54 @@ def test_gzip_is_read_up_to_the_damage() -> None:
             items = list(salvaged(bad).items())
             assert items == MANY[: len(items)]
             assert len(items) > 300 * at // len(good) - 50
+
+
+def test_gzip_that_is_cut_off_or_followed_by_text_gives_all_whole_lines() -> None:
+    data = backup_of(MANY)
+    good = gzip.compress(data)
+    for at in range(400, len(good), 1499):
+        count = zlib.decompressobj(31).decompress(good[:at]).count(b"\n") - 1
+        found = salvaged(good[:at])
+        assert (found.header, list(found.items())) == (HEADER, MANY[:count])
+        assert f"skips all after the key 'k{count - 1:03}'" in found.damage
+    for packed in (good, gzip.compress(data[:999]) + gzip.compress(data[999:])):
+        assert list(salvaged(packed + b"Connection to pi1 closed.\n").items()) == MANY
+
+
+def test_gzip_with_zeros_up_to_its_end_gives_no_wrong_key() -> None:
+    good = gzip.compress(backup_of(MANY[:20]))
+    for at in range(700, len(good) - 8, 3):
+        items = list(salvaged(good[:at] + bytes(8)).items())
+        assert items == MANY[: len(items)]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("change", [bytes, through_jq])
+def test_a_bad_sector_in_a_file_that_has_travelled(
+    change: Callable[[bytes], bytes], encoding: str
+) -> None:
+    good = change(backup_of(MANY)).decode().encode(encoding)
+    for at in (0, 8192, len(good) // 512 * 512 - 1024):
+        bad = good[:at] + bytes(512) + good[at + 512 :]
+        text = "\n" + bad.decode(encoding)
+        left = [one for one in MANY if f"\n{change(entry_line(one)).decode().strip()}\n" in text]
+        assert len(left) > 290
+        assert list(salvaged(bad).items()) == left
+
+
+def test_letters_that_a_code_page_has_changed_are_skipped() -> None:
+    assert list(salvaged(through_powershell(older_backup())).items()) == [ITEMS[0], ITEMS[2]]
+
+
+def test_several_backups_in_one_file_are_refused() -> None:
+    one = backup_of(MANY[:20])
+    for data in (one * 2, gzip.compress(one) * 2, through_jq(one * 2, sorts=True)):
+        for read in (opened, salvaged):
+            with pytest.raises(Refused, match=r"^FILE holds several backups"):
+                read(data)
+    for data in (one[:999] + one, bytes(512) + one[512:] + one, one + bytes(512) + one[512:]):
+        with pytest.raises(Refused, match=r"^FILE holds several backups"):
+            salvaged(data)
 
 
 def test_a_line_without_end_is_not_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
