@@ -3,6 +3,7 @@
 Source: pidfd_open(2) and pidfd_send_signal(2).
 """
 
+import errno
 import os
 import signal
 
@@ -11,10 +12,19 @@ SYS_PIDFD_SEND_SIGNAL, SYS_PIDFD_OPEN = 424, 434
 
 
 def open_process(pid: int) -> int:
-    """Return a descriptor that is readable when the process has ended. Raises OSError."""
-    if hasattr(os, "pidfd_open"):
-        return os.pidfd_open(pid)
-    return _system_call(SYS_PIDFD_OPEN, pid, 0)
+    """Return a descriptor that is readable when the process has ended.
+
+    Raises ProcessLookupError if no process has this id, and OSError.
+    """
+    try:
+        if hasattr(os, "pidfd_open"):
+            return os.pidfd_open(pid)
+        return _system_call(SYS_PIDFD_OPEN, pid, 0)
+    except OSError as error:
+        # A stored id may be that of a thread now. Which error that gives depends on the kernel.
+        if error.errno in (errno.ENOENT, errno.EINVAL):
+            raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH)) from error
+        raise
 
 
 def send_signal(descriptor: int, number: int) -> None:
