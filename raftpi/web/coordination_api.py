@@ -203,10 +203,10 @@ ENDPOINTS = (
         method="POST",
         path="/v1/transaction",
         handler=transaction,
-        summary="Run several operations at once if all conditions hold, or else none. "
-        "An empty body is refused",
+        summary="Run several operations at once if all conditions hold, or else none",
         parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
+        needs_body=True,
         response=CHANGED,
         errors=(400, 404, 412, 504),
     ),

@@ -44,7 +44,8 @@ class ApiOperation:
 
     `response` and `body` are JSON schemas; `media_type` is the type of the response. `errors` are
     the statuses of its own errors, in addition to `ACCESS_ERRORS`. `parameters` are those of the
-    query and the headers, and `headers` those of the response, both as in OpenAPI.
+    query and the headers, and `headers` those of the response, both as in OpenAPI. `needs_body`:
+    there must be a body, although its schema requires no field.
     """
 
     method: str = "GET"
@@ -55,6 +56,7 @@ class ApiOperation:
     status: int = 200
     errors: tuple[int, ...] = ()
     body: Schema | None = None
+    needs_body: bool = False
     parameters: tuple[Schema, ...] = ()
     media_type: str = JSON_TYPE
     headers: Schema = field(default_factory=dict)
@@ -315,7 +317,9 @@ def _operation(endpoint: ApiOperation) -> Schema:
     if endpoint.body is not None:
         media_type = JSON_TYPE if endpoint.body.get("type") == "object" else "*/*"
         operation["requestBody"] = {
-            "required": bool(endpoint.body.get("required") or endpoint.body.get("anyOf")),
+            "required": bool(
+                endpoint.needs_body or endpoint.body.get("required") or endpoint.body.get("anyOf")
+            ),
             "content": {media_type: {"schema": endpoint.body}},
         }
     return operation
