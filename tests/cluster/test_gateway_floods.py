@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from raftpi.json_input import MAX_PART_COUNT
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.local_cluster.processes import HOST, is_free
 from raftpi.web.server import ADDRESS_CONNECTION_COUNT
@@ -135,7 +136,7 @@ def test_sixty_uploads_at_the_same_time_need_little_memory(gateway: Gateway) -> 
     before_bytes = gateway.resident_bytes()
     value = bytes(1_000_000)
     # Each object in the list needs some twenty times the memory of its text.
-    junk = b'{"command": "SET a 1", "x": [%s 0]}' % (b"{}, " * 250_000)
+    junk = b'{"command": "SET a 1", "x": [%s 0]}' % (b"{}, " * (MAX_PART_COUNT - 10))
 
     def upload(number: int) -> int:
         if number % 10 == 0:

@@ -72,8 +72,9 @@ sudo raftpi node --config /etc/raftpi/raftpi.toml --check
 ```
 
 It then checks what a start checks, without writing, and ends with the same exit code: keys, \
-`trusted.toml`, memory and the owner of the data directory; if no daemon runs, also log, snapshots \
-and ports. Only exit code 10 means a mistake in the file itself.
+`trusted.toml`, memory and the owner of the data directory; if no daemon runs, also log and \
+snapshots. A port in use, and what it may not read without `sudo`, are only warnings. Only exit \
+code 10 means a mistake in the file itself.
 
 | change | takes effect with |
 |---|---|
