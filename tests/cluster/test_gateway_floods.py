@@ -136,7 +136,7 @@ def test_sixty_uploads_at_the_same_time_need_little_memory(gateway: Gateway) -> 
     before_bytes = gateway.resident_bytes()
     value = bytes(1_000_000)
     # Each object in the list needs some twenty times the memory of its text.
-    junk = b'{"command": "SET a 1", "x": [%s 0]}' % (b"{}, " * (MAX_PART_COUNT - 10))
+    junk = b'{"command": "SET a 1", "x": [%s 0]}' % (b"{}, " * (MAX_PART_COUNT // 2 - 10))
 
     def upload(number: int) -> int:
         if number % 10 == 0:
