@@ -14,6 +14,8 @@ LIMITS_ABOVE = ("maximum", "maxLength")
 REQUIRED = "required"
 # The key of a JSON schema for several forms.
 CHOICE = "anyOf"
+# Wrong results of a release. A transaction without a body succeeded, and did nothing.
+CORRECTED = ("/v1/transaction / post / required: body is new",)
 
 
 def lost(released: Any, today: Any, where: str = "") -> Iterator[str]:
@@ -33,7 +35,8 @@ def lost(released: Any, today: Any, where: str = "") -> Iterator[str]:
             if name not in today:
                 yield f"{place}: missing"
             elif name == REQUIRED:
-                yield from (f"{place}: {new} is new" for new in today[name] if new not in value)
+                added = [f"{place}: {new} is new" for new in today[name] if new not in value]
+                yield from (text for text in added if not text.endswith(CORRECTED))
             elif not _is_wider(name, value, today[name]):
                 yield from lost(value, today[name], place)
     elif isinstance(released, list) and isinstance(today, list) and len(released) <= len(today):

@@ -14,14 +14,11 @@ from tests.compatibility.python_interface import describe_python
 from tests.compatibility.today import DOCUMENTS
 from tests.compatibility.versions import RELEASED, recorded
 
-# Wrong results of a release. A transaction without a body succeeded, and did nothing.
-CORRECTED = {"paths / /v1/transaction / post / required: body is new"}
-
 
 def missing(commit: str, name: str) -> str:
     """Return what this document lacks or has changed since the release, one line for each thing."""
     today = json.loads(json.dumps(DOCUMENTS[name]()))
-    return "\n".join(one for one in lost(recorded(commit, name), today) if one not in CORRECTED)
+    return "\n".join(lost(recorded(commit, name), today))
 
 
 def test_every_command_accepts_the_options_and_arguments_of_the_release(commit: str) -> None:
