@@ -35,6 +35,8 @@ PIP_OPTIONS = (
 
 # These folders of raftpi need a terminal, processes or hardware.
 LEFT_OUT = ("cli", "demo", "doctor", "fsck", "led", "local_cluster", "search", "web/static")
+# Tools of the standard library for a terminal. They would make the first visit longer.
+UNUSED_LIBRARY = ("_pyrepl/", "doctest.py", "pdb.py", "pydoc.py", "unittest/")
 # The modules of a node and of the gateway. The snapshot contains them and all that they import.
 MAIN_MODULES = ("playground.python.board", "playground.python.gateway")
 ZIP_DATE = (1980, 1, 1, 0, 0, 0)
@@ -117,7 +119,7 @@ def python_modules(standard_library: Path, wheels: Path) -> Iterator[tuple[str, 
     for path in (standard_library, *wheels.glob("*.whl")):
         with zipfile.ZipFile(path) as archive:
             for name in archive.namelist():
-                if not name.endswith((".so", "/")):
+                if not name.endswith((".so", "/")) and not name.startswith(UNUSED_LIBRARY):
                     yield name, archive.read(name)
     for folder in (ROOT / "raftpi", SOURCES / "python"):
         for path in folder.rglob("*.py"):

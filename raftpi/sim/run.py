@@ -25,7 +25,6 @@ from raftpi.sim.network import NetworkConditions
 from raftpi.sim.node_driver import CodeUnderTest
 from raftpi.sim.plan import KINDS, SECOND_US, PlanOverrides, SimulationPlan, draw
 from raftpi.sim.recorder import Recorder
-from raftpi.sim.recovery_run import RecoveryRun
 from raftpi.sim.trace import VIOLATED, Trace, Verbosity
 from raftpi.sim.virtual_time import DriftingClock, SeededRandom, Violation
 
@@ -155,6 +154,9 @@ class SimulationRun:
             self._coordination = CoordinationRun(self.cluster, plan, plan.coordination)
         self._recovery = None
         if self._coordination is not None and plan.recovery_count:
+            # The playground leaves out `fsck`, which only these runs need.
+            from raftpi.sim.recovery_run import RecoveryRun
+
             self._recovery = RecoveryRun(self.cluster, plan, self._coordination, self.faults)
 
     def run(self) -> None:
