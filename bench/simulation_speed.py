@@ -10,8 +10,8 @@ import argparse
 import statistics
 import time
 
-from raftpi.sim.plan import PlanOverrides
-from raftpi.sim.run import run_seed
+from raftpi.verification.sim.plan import PlanOverrides
+from raftpi.verification.sim.run import run_seed
 
 SIZES = (3, 5)
 SECOND_US = 1_000_000

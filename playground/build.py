@@ -34,7 +34,16 @@ PIP_OPTIONS = (
 )
 
 # These folders of raftpi need a terminal, processes or hardware.
-LEFT_OUT = ("cli", "demo", "doctor", "fsck", "led", "local_cluster", "search", "web/static")
+LEFT_OUT = (
+    "cli",
+    "demo",
+    "doctor",
+    "fsck",
+    "led",
+    "local_cluster",
+    "verification/search",
+    "web/static",
+)
 # Tools of the standard library for a terminal. They would make the first visit longer.
 UNUSED_LIBRARY = ("_pyrepl/", "doctest.py", "pdb.py", "pydoc.py", "unittest/")
 # The modules of a node and of the gateway. The snapshot contains them and all that they import.

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from raftpi import clock
+from raftpi.system import clock
 from tests.suspension import HOUR_US, suspend
 
 

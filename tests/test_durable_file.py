@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.durable_file import replace_file
 from raftpi.errors import RaftpiError
 from raftpi.local_cluster.files import ClusterRecord, write_record
+from raftpi.system.durable_file import replace_file
 from raftpi.transport.keys import Trust, make_key_pair, write_key, write_trust
 from raftpi.web.tokens import add_token, remove_token
 from tests.local_cluster.test_files import RECORD

@@ -5,8 +5,10 @@ from ipaddress import IPv4Address
 import pytest
 from hypothesis import given, strategies
 
+from raftpi.client.find_cluster import from_endpoints
 from raftpi.client.known_nodes import parse_endpoints
-from raftpi.endpoint import (
+from raftpi.errors import UsageError
+from raftpi.formats.endpoint import (
     IPV4,
     connect_endpoint,
     endpoint_problem,
@@ -14,8 +16,6 @@ from raftpi.endpoint import (
     parse_endpoint,
     parse_listen,
 )
-from raftpi.errors import UsageError
-from raftpi.find_cluster import from_endpoints
 
 # --- endpoints of raftpi.toml ---------------------------------------------------------------
 

@@ -7,7 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftpi.entry_codec import (
+from raftpi.errors import ProtocolError
+from raftpi.formats.entry_codec import (
     pack_configuration,
     pack_payload,
     pack_snapshot_meta,
@@ -15,7 +16,6 @@ from raftpi.entry_codec import (
     unpack_entry,
     unpack_snapshot_meta,
 )
-from raftpi.errors import ProtocolError
 from raftpi.raft.configuration import PROFILES, Configuration, Member, Timing
 from raftpi.raft.log import EntryKind, LogEntry, SnapshotMeta
 from tests.test_command import STRUCTURES

@@ -7,7 +7,7 @@ from types import ModuleType
 
 import pytest
 
-from raftpi.systemd import STANDARD_ERROR, Journal, choose_handler, is_journal
+from raftpi.system.systemd import STANDARD_ERROR, Journal, choose_handler, is_journal
 
 
 class Collector(logging.Handler):

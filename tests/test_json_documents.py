@@ -16,7 +16,7 @@ from raftpi.coordination import (
     ValueIs,
 )
 from raftpi.errors import UsageError
-from raftpi.json_documents import (
+from raftpi.formats.json_documents import (
     Document,
     NodeInfo,
     NodeView,

@@ -7,10 +7,10 @@ from random import Random
 
 import pytest
 
-from raftpi import json_input
 from raftpi.config.schema import keys_of
 from raftpi.errors import UsageError
-from raftpi.json_input import JsonReader, read_object
+from raftpi.formats import json_input
+from raftpi.formats.json_input import JsonReader, read_object
 
 TEXT = '{"a": [1, -2.5e3, true, null, {}],\n "b\\"": "x\\\\\\u00e4[", "c": {"d": [[], "}"]}}'
 

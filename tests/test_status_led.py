@@ -4,9 +4,8 @@ import itertools
 
 import pytest
 
-from raftpi import status_led
-from raftpi.status import NodeStatus
-from raftpi.status_led import (
+from raftpi.health import status_led
+from raftpi.health.status_led import (
     DISTINCT_PATTERNS,
     LEADER,
     MEMBER_SILENT,
@@ -20,6 +19,7 @@ from raftpi.status_led import (
     rgb_at,
     with_style,
 )
+from raftpi.status import NodeStatus
 
 ELECTION_MAX_US = 300_000
 

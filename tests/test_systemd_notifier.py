@@ -8,7 +8,7 @@ from types import ModuleType
 
 import pytest
 
-from raftpi.systemd import (
+from raftpi.system.systemd import (
     PINGS_PER_INTERVAL,
     SystemdNotifier,
     open_notifier,

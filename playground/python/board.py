@@ -11,7 +11,7 @@ from random import Random
 from typing import Protocol
 
 from playground.python.page_disk import Changes, PageDisk, PageDiskQueue
-from raftpi import __version__, clock
+from raftpi import __version__
 from raftpi.config.file import check_text
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.fault_injection import FaultInjector
@@ -27,7 +27,8 @@ from raftpi.daemon.node_setup import (
 from raftpi.node.disk_jobs import DiskJobRunner
 from raftpi.storage.disk import MeteredDisk
 from raftpi.storage.scrub import ScrubbedStore
-from raftpi.systemd import SystemdNotifier
+from raftpi.system import clock
+from raftpi.system.systemd import SystemdNotifier
 from raftpi.transport.client_protocol import CallerRole
 from raftpi.transport.peer_protocol import PeerFrame
 

@@ -14,14 +14,14 @@ from urllib.parse import unquote
 from starlette.types import Message, Scope
 
 from playground.python.page_client import PageConnections
-from raftpi import clock
 from raftpi.chaos import Drills
 from raftpi.client import AsyncClient
 from raftpi.client.connection_events import ConnectionEvent
 from raftpi.config.file import Config, check_text
 from raftpi.errors import ProtocolError
-from raftpi.json_documents import NodeInfo
+from raftpi.formats.json_documents import NodeInfo
 from raftpi.status import NodeStatus, unpack_status
+from raftpi.system import clock
 from raftpi.web.application import make_application
 from raftpi.web.gateway import DashboardFeed, Gateway
 from raftpi.web.tokens import ADMIN

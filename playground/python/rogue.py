@@ -9,7 +9,7 @@ from contextlib import contextmanager, nullcontext
 
 from raftpi.raft import election, roles
 from raftpi.raft.state import ReplicaState
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 SEED = 1
 AWAY_MS, LENGTH_MS, STEP_MS = 5000, 7000, 5

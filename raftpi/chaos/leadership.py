@@ -4,8 +4,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from raftpi.client.status_changes import LatestStatuses, StatusSource
+from raftpi.health.status_led import HUNG_AFTER_US
 from raftpi.status import Condition, NodeStatus
-from raftpi.status_led import HUNG_AFTER_US
 
 
 @dataclass(slots=True, kw_only=True)

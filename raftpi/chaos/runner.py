@@ -15,7 +15,7 @@ from contextlib import AsyncExitStack
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from raftpi import __version__, clock
+from raftpi import __version__
 from raftpi.chaos.leadership import (
     LeadershipHistory,
     StatusTracker,
@@ -29,6 +29,7 @@ from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.status_changes import LatestStatuses, StatusSource
 from raftpi.errors import RaftpiError, Refused, Unavailable
 from raftpi.status import NodeStatus
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from raftpi.client import AsyncClient

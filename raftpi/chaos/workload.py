@@ -14,7 +14,12 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome, check_in_parts
+from raftpi.verification.linearizability import (
+    Operation,
+    OperationKind,
+    OperationOutcome,
+    check_in_parts,
+)
 
 if TYPE_CHECKING:
     from raftpi.client import AsyncClient, Entry

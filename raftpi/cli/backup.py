@@ -15,11 +15,10 @@ from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown_bytes
 from raftpi.cli.output_file import naming, open_stream
 from raftpi.cli.stale import read_stale
+from raftpi.client.find_cluster import BOARD_CONFIG
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
-from raftpi.durable_file import new_file, rename_to_free
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
-from raftpi.find_cluster import BOARD_CONFIG
 from raftpi.recovery.backup_file import (
     BackupHeader,
     KeyFile,
@@ -30,6 +29,7 @@ from raftpi.recovery.backup_file import (
 )
 from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
 from raftpi.status import NodeStatus
+from raftpi.system.durable_file import new_file, rename_to_free
 
 if TYPE_CHECKING:
     from argparse import Namespace

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from argparse import Namespace
 
     from raftpi.chaos import Drills, DrillState
-    from raftpi.find_cluster import ClusterEndpoints
+    from raftpi.client.find_cluster import ClusterEndpoints
 
 POLL_S = 0.02
 # How long a drill that Ctrl-C ended may take to remove its faults.

@@ -11,8 +11,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from raftpi.errors import Unavailable, UsageError
-from raftpi.find_cluster import (
+from raftpi.client.find_cluster import (
     DEFAULT_DIRECTORY,
     ClusterEndpoints,
     NodeEndpoint,
@@ -21,6 +20,7 @@ from raftpi.find_cluster import (
     from_directory,
     from_endpoints,
 )
+from raftpi.errors import Unavailable, UsageError
 
 if TYPE_CHECKING:
     from argparse import Namespace

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import TIMEOUT_S, open_client
 from raftpi.cli.output import columns, print_json, print_line
+from raftpi.client.find_cluster import BOARD_CONFIG, endpoint, from_config
 from raftpi.errors import DirectoryRefused, UsageError
-from raftpi.find_cluster import BOARD_CONFIG, endpoint, from_config
 
 if TYPE_CHECKING:
     from argparse import Namespace

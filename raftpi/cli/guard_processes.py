@@ -24,11 +24,11 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from raftpi import clock
 from raftpi.cli.descendants import PR_SET_PDEATHSIG, Descendants, prctl
+from raftpi.system import clock
 
 FOREVER_US = 1 << 62
-# To the guard: when SIGTERM is due, and when SIGKILL, as times of `raftpi.clock`.
+# To the guard: when SIGTERM is due, and when SIGKILL, as times of `raftpi.system.clock`.
 DEADLINE = struct.Struct("=qq")
 # To the starter: the length of an order in JSON. That is a signal to pass on, or the negative
 # number of a signal as the answer to `Report.SIGNAL`, or a program to start: its arguments, its

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from types import FrameType
 
-from raftpi import clock
 from raftpi.cli.descendants import POLL_S, Descendants
 from raftpi.cli.guard_processes import (
     DEADLINE,
@@ -31,6 +30,7 @@ from raftpi.cli.guard_processes import (
     signal_pipe,
 )
 from raftpi.errors import RaftpiError
+from raftpi.system import clock
 
 SHORTEST_WAIT_S = 0.005
 # How long a process may need to end after SIGKILL, for example while it waits for a disk.

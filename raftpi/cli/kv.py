@@ -15,7 +15,7 @@ from raftpi.cli.output import (
     shown,
 )
 from raftpi.errors import RaftpiError, Refused, UsageError
-from raftpi.json_documents import entry_document, json_text
+from raftpi.formats.json_documents import entry_document, json_text
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -49,7 +49,7 @@ def put(arguments: "Namespace") -> int:
 def _put_for_a_time(arguments: "Namespace", operation: "Put") -> int:
     """Set a key that is deleted after `--ttl`, and print the time that the cluster has chosen."""
     from raftpi.coordination import Changed, Transaction
-    from raftpi.json_documents import parse_ttl_ms
+    from raftpi.formats.json_documents import parse_ttl_ms
 
     command = Transaction(operations=(operation,), ttl_ms=parse_ttl_ms(arguments.ttl))
     with connect(arguments) as client:
@@ -232,8 +232,8 @@ def cas(arguments: "Namespace") -> int:
 def txn(arguments: "Namespace") -> int:
     """Run the transaction that standard input has as JSON."""
     from raftpi.coordination import Changed, ConditionFailed
-    from raftpi.json_documents import parse_transaction
-    from raftpi.json_input import read_object
+    from raftpi.formats.json_documents import parse_transaction
+    from raftpi.formats.json_input import read_object
 
     command = parse_transaction(read_object(_standard_input("the transaction"), "standard input"))
     with connect(arguments) as client:
@@ -300,7 +300,7 @@ def _key(text: str) -> bytes:
 def _value(text: str) -> bytes:
     if text != "-":
         return os.fsencode(text)
-    from raftpi.json_input import MAX_VALUE_BYTES
+    from raftpi.formats.json_input import MAX_VALUE_BYTES
 
     value = _standard_input("the value -").read(MAX_VALUE_BYTES + 1)
     if len(value) > MAX_VALUE_BYTES:

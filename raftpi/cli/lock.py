@@ -52,7 +52,7 @@ def lock(arguments: "Namespace") -> int:
 
 def _run_with_lock(client: "Client", arguments: "Namespace", guard: Guard) -> int:
     """Return the exit code, or a negative number if a signal has ended the program."""
-    from raftpi.systemd import open_notifier
+    from raftpi.system.systemd import open_notifier
 
     name = os.fsencode(arguments.name)
     notifier = open_notifier(os.environ, os.getpid(), print_note)
@@ -151,7 +151,7 @@ def locks(arguments: "Namespace") -> int:
     if pause:
         print_note(pause)
     if arguments.json:
-        from raftpi.json_documents import lock_document
+        from raftpi.formats.json_documents import lock_document
 
         print_json({"locks": [lock_document(state) for state in found]})
         return 0

@@ -7,11 +7,11 @@ statuses of the nodes until the change is done. `--timeout` limits the whole com
 import time
 from typing import TYPE_CHECKING
 
-from raftpi import clock
 from raftpi.cli.connection import TIMEOUT_S, connect
 from raftpi.cli.output import columns, print_json, print_line
 from raftpi.client.known_nodes import match_name
 from raftpi.errors import Refused, Timeout
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from argparse import Namespace

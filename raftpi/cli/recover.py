@@ -14,9 +14,9 @@ from raftpi.cli import connection
 from raftpi.cli.new_cluster import changing, given_bounds, new_id, origin_note, start_and_print
 from raftpi.cli.output import columns, print_json, print_line, print_note, repeatable
 from raftpi.cli.target import REQUEST_TIMEOUT_S, ConfiguredTarget, find_target, statuses_of
+from raftpi.client.find_cluster import BOARD_CONFIG, DEFAULT_DIRECTORY, ClusterEndpoints
 from raftpi.coordination import FIRST_LEVEL
 from raftpi.errors import DamagedData, RaftpiError, UsageError
-from raftpi.find_cluster import BOARD_CONFIG, DEFAULT_DIRECTORY, ClusterEndpoints
 from raftpi.fsck.held_state import HeldState, read_held_state
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.recovery.bounds import bounds_in, highest
@@ -112,7 +112,7 @@ def _places(
         return target, list(dict.fromkeys([target.data, *paths])), target.cluster
     if paths:
         return None, paths, None
-    from raftpi.find_cluster import from_directory
+    from raftpi.client.find_cluster import from_directory
     from raftpi.local_cluster.cluster import LocalCluster
 
     directory = arguments.dir or os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY

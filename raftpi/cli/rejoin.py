@@ -4,7 +4,6 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi import clock
 from raftpi.cli import connection
 from raftpi.cli.member import members_of
 from raftpi.cli.output import print_json, print_line, print_note, repeatable
@@ -27,6 +26,7 @@ from raftpi.recovery.rejoin import (
 )
 from raftpi.recovery.target import Target
 from raftpi.storage.real_disk import RealDisk
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from argparse import Namespace

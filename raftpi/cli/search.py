@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 from raftpi.cli.output import columns, print_line
 from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
-from raftpi.recording import to_json
-from raftpi.search import exhaustive, recording
-from raftpi.search.scenarios import SCENARIOS, Scenario, Size
-from raftpi.search.shorten import shorten
-from raftpi.search.state_space import ClusterState, StateSpace
-from raftpi.search.walks import walk
+from raftpi.verification.recording import to_json
+from raftpi.verification.search import exhaustive, recording
+from raftpi.verification.search.scenarios import SCENARIOS, Scenario, Size
+from raftpi.verification.search.shorten import shorten
+from raftpi.verification.search.state_space import ClusterState, StateSpace
+from raftpi.verification.search.walks import walk
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from raftpi.search.exhaustive import SearchReport
+    from raftpi.verification.search.exhaustive import SearchReport
 
 # The scenario of --walk if none is named.
 WALK_SCENARIO = "anything"

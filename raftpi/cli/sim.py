@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 from raftpi.cli.output import print_json, print_line
 from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
-from raftpi.recording import Document, to_json
-from raftpi.sim.plan import SECOND_US, PlanOverrides, command_for
-from raftpi.sim.run import run_seed, run_seeds, shrink
-from raftpi.sim.trace import Verbosity
+from raftpi.verification.recording import Document, to_json
+from raftpi.verification.sim.plan import SECOND_US, PlanOverrides, command_for
+from raftpi.verification.sim.run import run_seed, run_seeds, shrink
+from raftpi.verification.sim.trace import Verbosity
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from raftpi.sim.run import RunReport
+    from raftpi.verification.sim.run import RunReport
 
 BAR_COLUMNS = 40
 

@@ -21,8 +21,8 @@ from raftpi.cli.output import (
 )
 from raftpi.cli.parser import terminal_columns
 from raftpi.cli.upgrade import advice
-from raftpi.find_cluster import ClusterEndpoints, NodeEndpoint
-from raftpi.json_documents import (
+from raftpi.client.find_cluster import ClusterEndpoints, NodeEndpoint
+from raftpi.formats.json_documents import (
     DAY_US,
     HOUR_US,
     SHORTEST_ESTIMATE_US,
@@ -33,7 +33,8 @@ from raftpi.json_documents import (
     status_document,
     wear_document,
 )
-from raftpi.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
+from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
+from raftpi.health.status_led import describe, led_state
 from raftpi.status import (
     NEARLY_FULL_PERCENT,
     WRITE_BOUNDS_US,
@@ -42,7 +43,6 @@ from raftpi.status import (
     WearSpan,
     WearStatus,
 )
-from raftpi.status_led import describe, led_state
 
 if TYPE_CHECKING:
     from argparse import Namespace

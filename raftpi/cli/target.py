@@ -7,14 +7,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi.errors import Refused, Timeout, Unavailable, UsageError
-from raftpi.find_cluster import (
+from raftpi.client.find_cluster import (
     BOARD_CONFIG,
     DEFAULT_DIRECTORY,
     ClusterEndpoints,
     from_config,
     from_directory,
 )
+from raftpi.errors import Refused, Timeout, Unavailable, UsageError
 from raftpi.recovery.target import UNIT, Target
 from raftpi.status import NodeStatus
 

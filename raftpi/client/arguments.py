@@ -5,9 +5,9 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
+from raftpi.client.find_cluster import find_cluster
 from raftpi.client.known_nodes import parse_endpoints
 from raftpi.errors import UsageError
-from raftpi.find_cluster import find_cluster
 
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey

@@ -6,17 +6,17 @@ from contextlib import suppress
 from itertools import count
 from weakref import WeakSet
 
-from raftpi import clock
 from raftpi.client.caller import Caller, CallEvent, OnPending, ReplyReceived, Steps, T, call_event
 from raftpi.client.connection_events import AsyncConnections, ConnectionEvent, RequestSent
 from raftpi.client.known_nodes import LatestCluster
 from raftpi.client.retries import ClientCall
 from raftpi.client.watch_calls import WatchState, revision_call
 from raftpi.errors import Refused, Timeout, Unavailable
+from raftpi.system import clock
 from raftpi.transport.client_protocol import SuccessReply
 
 # A call looks at the clock at least this often: asyncio's clock stops while the machine sleeps, and
-# `raftpi.clock` does not.
+# `raftpi.system.clock` does not.
 MAX_WAIT_US = 1_000_000
 
 

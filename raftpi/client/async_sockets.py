@@ -11,10 +11,10 @@ from typing import Any
 
 import zmq
 
-from raftpi import clock
 from raftpi.client.connection import NodeConnections
 from raftpi.client.connection_events import ConnectionEvent
 from raftpi.client.shared_context import shared_context
+from raftpi.system import clock
 from raftpi.transport.keys import ClientKey
 
 # How often to check whether a connection takes too long to open.

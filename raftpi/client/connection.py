@@ -23,7 +23,6 @@ from itertools import count
 
 import zmq
 
-from raftpi import clock
 from raftpi.client.caller import Caller, Steps, T, call_event
 from raftpi.client.connection_events import (
     ConnectionEvent,
@@ -32,8 +31,9 @@ from raftpi.client.connection_events import (
     RequestSent,
 )
 from raftpi.client.known_nodes import LatestCluster
-from raftpi.endpoint import name_in, numeric_endpoint, with_address
 from raftpi.errors import KeyProblem, ProtocolError
+from raftpi.formats.endpoint import name_in, numeric_endpoint, with_address
+from raftpi.system import clock
 from raftpi.transport.client_protocol import SuccessReply, TrustRequest, pack_request, unpack_reply
 from raftpi.transport.curve import encrypt_client
 from raftpi.transport.keys import BOARD_TRUST, ClientKey, Trust, TrustFile, parse_trust
@@ -504,7 +504,7 @@ def _open_problem(error: Exception) -> str:
 
 
 # A call looks at the clock at least this often: poll(2) does not count the time in which the
-# machine is suspended, and `raftpi.clock` does.
+# machine is suspended, and `raftpi.system.clock` does.
 MAX_WAIT_US = 1_000_000
 
 

@@ -58,7 +58,7 @@ class AsyncConnections(Protocol):
         """Send a request as soon as the connection is open. Return True if it was sent at once.
 
         Otherwise `RequestSent` or `EndpointLost` is reported later. The first request to an
-        endpoint opens the connection. `now_us` is the time of `raftpi.clock`.
+        endpoint opens the connection. `now_us` is the time of `raftpi.system.clock`.
         """
 
     def cancel(self, request_ids: Collection[int]) -> None:

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
-from raftpi.endpoint import connect_endpoint
 from raftpi.errors import UsageError
+from raftpi.formats.endpoint import connect_endpoint
 from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Reply, SuccessReply
 
 # Why a node is treated as one that does not answer.

@@ -6,8 +6,8 @@ two clocks may run 5 % fast or slow. So the client trusts the lease for 90 % of 
 (the limit is 0.95 / 1.05), and counts from the moment at which it sent the renewal.
 
 Nothing here reads a clock or sends anything. The caller passes the time in, in microseconds of
-`raftpi.clock`, which also counts the time in which the machine is suspended. The simulator runs the
-same code.
+`raftpi.system.clock`, which also counts the time in which the machine is suspended. The simulator
+runs the same code.
 """
 
 from collections.abc import Callable

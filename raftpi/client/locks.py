@@ -10,7 +10,6 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from raftpi import clock
 from raftpi.client import lease_calls, lock_holder, watch_calls
 from raftpi.client.arguments import ttl_in_us, wait_in_us
 from raftpi.client.key_value_calls import Text, to_bytes
@@ -20,6 +19,7 @@ from raftpi.client.lock_holder import LockHolder, NewMutex, Workers
 from raftpi.client.watch_calls import WatchEvent, WatchState
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from raftpi.client.async_client import AsyncClient

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, shown
-from raftpi.endpoint import Endpoint, parse_endpoint, parse_listen
 from raftpi.errors import ConfigurationError
+from raftpi.formats.endpoint import Endpoint, parse_endpoint, parse_listen
 from raftpi.raft.configuration import PROFILES, Timing
 
 # A file for seven members has less than 4 KiB. A larger one than this is a mistake.

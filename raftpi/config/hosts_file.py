@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from raftpi.config.file import Config, MemberAddress
-from raftpi.endpoint import IPV4, name_in, numeric_endpoint, parse_endpoint, with_address
+from raftpi.formats.endpoint import IPV4, name_in, numeric_endpoint, parse_endpoint, with_address
 
 HOSTS_PATH = Path("/etc/hosts")
 # What installers write for the name of the machine itself.

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import PurePosixPath
 
-from raftpi.endpoint import endpoint_problem
+from raftpi.formats.endpoint import endpoint_problem
+from raftpi.health.status_led import CHOOSABLE_PATTERNS
 from raftpi.raft.configuration import PROFILES
-from raftpi.status_led import CHOOSABLE_PATTERNS
 
 URL_PATTERN = re.compile(r"https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?(/[!-~]*)?")
 NAME_PATTERN = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")

@@ -9,8 +9,8 @@ import threading
 import time
 from pathlib import Path
 
-from raftpi import clock
 from raftpi.recovery.copies import copies_in, newest_age_s
+from raftpi.system import clock
 
 LOOK_S = 60.0
 # No cluster has this id. It stands for each one that no copy names.
@@ -48,7 +48,7 @@ class BackupMonitor:
 
 
 def _look(directory: Path | None) -> tuple[dict[int, int], int]:
-    """Return when the newest copy of each cluster was made, by `raftpi.clock`, and the number.
+    """Return when the newest copy of each cluster was made, by `system.clock`, and the number.
 
     A directory that cannot be read has none.
     """

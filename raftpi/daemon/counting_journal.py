@@ -5,8 +5,8 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from raftpi import clock
-from raftpi.systemd import Journal, JournalLine
+from raftpi.system import clock
+from raftpi.system.systemd import Journal, JournalLine
 
 # After each line, further events of its kind are only counted for a while. Then the last of them is
 # written with their number, and the next pause begins. The last pause repeats.

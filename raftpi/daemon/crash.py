@@ -12,8 +12,8 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from raftpi import clock
-from raftpi.systemd import Journal, SystemdNotifier
+from raftpi.system import clock
+from raftpi.system.systemd import Journal, SystemdNotifier
 
 # The longest downtime after a requested crash.
 MAX_DOWN_S = 600.0

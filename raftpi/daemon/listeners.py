@@ -8,12 +8,12 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
+from raftpi.client.find_cluster import CLIENT_SOCKET_NAME
 from raftpi.config.file import Config
 from raftpi.config.hosts_file import listen_endpoint, read_hosts
 from raftpi.daemon.node_setup import connection_timeout_us
-from raftpi.endpoint import IPC_PATH_BYTES
 from raftpi.errors import KeyProblem
-from raftpi.find_cluster import CLIENT_SOCKET_NAME
+from raftpi.formats.endpoint import IPC_PATH_BYTES
 from raftpi.transport.client_protocol import CallerRole
 from raftpi.transport.client_socket import ClientSocket, role_by_address, role_by_key
 from raftpi.transport.curve import Credentials, ZapAuthenticator

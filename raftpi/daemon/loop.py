@@ -26,12 +26,12 @@ from raftpi.daemon.other_clusters import OtherClusters
 from raftpi.errors import DirectoryRefused, ProtocolError
 from raftpi.node import Node, NodeEvent, NodeOutput, NodeResults, PeerMessage
 from raftpi.node.interfaces import NO_OUTPUT
+from raftpi.node.request_handler import ReplySocket
 from raftpi.node.status import headline_of, status_of
 from raftpi.raft.configuration import profile_name
 from raftpi.raft.messages import Hello
-from raftpi.request_handler import ReplySocket
 from raftpi.status import Condition, NodeStatus, pack_status
-from raftpi.systemd import Journal, SystemdNotifier, status_line
+from raftpi.system.systemd import Journal, SystemdNotifier, status_line
 from raftpi.transport.peer_protocol import (
     UNKNOWN_SENDER,
     ClusterNotice,

@@ -15,7 +15,7 @@ from functools import partial
 
 import zmq
 
-from raftpi import __version__, clock
+from raftpi import __version__
 from raftpi.config.file import Config, load_config
 from raftpi.daemon.check import check_without_starting, prepare_start
 from raftpi.daemon.counting_journal import CountingJournal
@@ -39,7 +39,8 @@ from raftpi.storage.disk import MeteredDisk
 from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.scrub import ScrubbedStore
 from raftpi.storage.store import NodeStorage
-from raftpi.systemd import Journal, SystemdNotifier, open_notifier
+from raftpi.system import clock
+from raftpi.system.systemd import Journal, SystemdNotifier, open_notifier
 from raftpi.transport.connection_limit import set_descriptor_limit
 from raftpi.transport.sockets import IO_THREAD_COUNT, AddressNotReady
 

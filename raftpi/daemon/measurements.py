@@ -245,8 +245,8 @@ class Sample(NamedTuple):
 class WearMeter:
     """Keeps samples of the counts: one a minute for an hour, and one each half hour for a day.
 
-    The times come from `raftpi.clock`, because the date of a board may be wrong. Nothing is stored
-    on disk, since that would cause wear itself, so a restart begins at zero.
+    The times come from `raftpi.system.clock`, because the date of a board may be wrong. Nothing is
+    stored on disk, since that would cause wear itself, so a restart begins at zero.
     """
 
     def __init__(

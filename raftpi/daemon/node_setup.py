@@ -6,7 +6,6 @@ This module needs no sockets and no threads, so it also runs in a web page.
 import gc
 import random
 
-from raftpi import clock
 from raftpi.config.file import Config
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.daemon.disk_queue import DiskQueue
@@ -19,7 +18,8 @@ from raftpi.raft.bootstrap import Bootstrap
 from raftpi.raft.configuration import Configuration, Timing, profile_name
 from raftpi.storage.disk import Disk, MeteredDisk
 from raftpi.storage.store import NodeStorage
-from raftpi.systemd import Journal
+from raftpi.system import clock
+from raftpi.system.systemd import Journal
 
 # Python's defaults for the two younger generations of its garbage collector.
 YOUNG_COUNT = 700

@@ -6,9 +6,9 @@ file that are no members. Notices never reach the `Node`: they change no vote, l
 
 from collections.abc import Mapping
 
+from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.node import NodeEvent
 from raftpi.raft.configuration import Configuration
-from raftpi.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.transport.peer_protocol import ClusterNotice
 
 NOTICE_INTERVAL_US = 2_000_000

@@ -20,7 +20,7 @@ from raftpi.daemon.node_setup import settings_warnings
 from raftpi.daemon.reload import reload_config
 from raftpi.errors import ConfigurationError, KeyProblem
 from raftpi.node import Node
-from raftpi.systemd import SystemdNotifier
+from raftpi.system.systemd import SystemdNotifier
 from raftpi.transport.client_socket import ClientSocket
 from raftpi.transport.keys import format_trust
 from raftpi.transport.sockets import Poller

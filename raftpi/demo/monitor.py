@@ -14,10 +14,10 @@ from gpiozero.pins.mock import MockFactory, MockPWMPin
 from raftpi.client.cluster_monitor import StatusFeeds
 from raftpi.client.status_changes import connection_changes, is_same_process, status_changes
 from raftpi.demo.text import NodeDisplay, highest_index, node_display
-from raftpi.json_documents import newest_leader
+from raftpi.formats.json_documents import newest_leader
+from raftpi.health.status_led import HUNG_AFTER_US, Rgb
 from raftpi.led.gpio import LedDriver
 from raftpi.status import NodeStatus
-from raftpi.status_led import HUNG_AFTER_US, Rgb
 
 # How often the demo updates LEDs, screen and texts, even if no new status arrives.
 UPDATE_S = 0.05

@@ -21,7 +21,6 @@ from pathlib import Path
 from types import FrameType
 from typing import IO
 
-from raftpi import clock
 from raftpi.chaos import Drills
 from raftpi.client import AsyncClient
 from raftpi.client.cluster_monitor import StatusFeeds
@@ -30,6 +29,7 @@ from raftpi.demo.monitor import UPDATE_S, DemoMonitor
 from raftpi.demo.text import USAGE, Action, Command, Control, log_line, parse_line
 from raftpi.errors import UsageError
 from raftpi.local_cluster.cluster import LocalCluster, spawn_gateways
+from raftpi.system import clock
 
 STOP_LIMIT_S = 5.0
 # How long the interface may take to end. Textual hangs for ever if its terminal has been closed:

@@ -30,7 +30,7 @@ from raftpi.demo.text import (
     short_lines,
 )
 from raftpi.errors import UsageError
-from raftpi.status_led import Rgb, describe, glyph
+from raftpi.health.status_led import Rgb, describe, glyph
 
 # --- Widgets ---
 

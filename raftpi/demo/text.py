@@ -16,9 +16,9 @@ from raftpi.client.text_commands import (
 )
 from raftpi.command import CompareAndSwap, Delete, Get, Item
 from raftpi.errors import ProtocolError, RaftpiError, Refused, Timeout, Unavailable, UsageError
-from raftpi.json_documents import HEARD_WITHIN_US, NodeView, empty_status
+from raftpi.formats.json_documents import HEARD_WITHIN_US, NodeView, empty_status
+from raftpi.health.status_led import CUT_OFF_TIMEOUT_COUNT, LedState, describe, glyph
 from raftpi.status import NodeStatus
-from raftpi.status_led import CUT_OFF_TIMEOUT_COUNT, LedState, describe, glyph
 
 # --- Commands ---
 

@@ -19,9 +19,9 @@ from raftpi.config.hosts_file import hosts_warnings
 from raftpi.doctor.disk import shown_ms
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.doctor.software import board_client_key
-from raftpi.endpoint import name_in, parse_endpoint
 from raftpi.errors import RaftpiError
-from raftpi.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
+from raftpi.formats.endpoint import name_in, parse_endpoint
+from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.status import NodeStatus
 
 # --- connections to the other members -------------------------------------------------------

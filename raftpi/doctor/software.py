@@ -12,8 +12,8 @@ import zmq
 from raftpi import __version__
 from raftpi.config.file import Config, load_config
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
-from raftpi.endpoint import normal_endpoint, parse_endpoint
 from raftpi.errors import ConfigurationError, KeyProblem
+from raftpi.formats.endpoint import normal_endpoint, parse_endpoint
 from raftpi.transport.keys import (
     ClientKey,
     Trust,

@@ -13,8 +13,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Protocol
 
-from raftpi.entry_codec import unpack_configuration
 from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, ProtocolError, StorageFailure
+from raftpi.formats.entry_codec import unpack_configuration
 from raftpi.fsck.segments import (
     DamagedBatch,
     SegmentReport,

@@ -12,8 +12,7 @@ from gpiozero import RGBLED
 
 from raftpi.config.file import LedSection
 from raftpi.errors import ConfigurationError, StorageFailure, UsageError
-from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
-from raftpi.status_led import (
+from raftpi.health.status_led import (
     CUT_OFF,
     ELECTION,
     FOLLOWER,
@@ -28,6 +27,7 @@ from raftpi.status_led import (
     next_change_us,
     rgb_at,
 )
+from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
 
 # Without PWM, the LED is on while the slow pulse is brighter than this. It is then on for longer
 # than it is off, which looks different from the regular blinking.

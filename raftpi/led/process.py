@@ -16,13 +16,9 @@ from dataclasses import dataclass
 
 import zmq
 
-from raftpi import clock
 from raftpi.config.file import Config, LedSection, load_config
 from raftpi.errors import ConfigurationError, ProtocolError, RaftpiError
-from raftpi.led import gpio, kernel_gpio
-from raftpi.led.gpio import Buzzer, LedDriver
-from raftpi.status import NodeStatus, unpack_status
-from raftpi.status_led import (
+from raftpi.health.status_led import (
     CUT_OFF,
     CUT_OFF_TIMEOUT_COUNT,
     ELECTION,
@@ -43,7 +39,11 @@ from raftpi.status_led import (
     meaning,
     with_style,
 )
-from raftpi.systemd import open_watchdog
+from raftpi.led import gpio, kernel_gpio
+from raftpi.led.gpio import Buzzer, LedDriver
+from raftpi.status import NodeStatus, unpack_status
+from raftpi.system import clock
+from raftpi.system.systemd import open_watchdog
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusSubscriber
 

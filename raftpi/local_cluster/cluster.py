@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Self
 from urllib.parse import urlsplit
 
-from raftpi.endpoint import parse_endpoint
+from raftpi.client.find_cluster import NoCluster
 from raftpi.errors import RaftpiError, Unavailable
-from raftpi.find_cluster import NoCluster
+from raftpi.formats.endpoint import parse_endpoint
 from raftpi.local_cluster import files, processes
 from raftpi.local_cluster.files import (
     ClusterRecord,

@@ -14,12 +14,12 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from raftpi.durable_file import replace_file
-from raftpi.endpoint import parse_endpoint
+from raftpi.client.find_cluster import CLUSTER_FILE_NAME, read_cluster_file
 from raftpi.errors import UsageError
-from raftpi.find_cluster import CLUSTER_FILE_NAME, read_cluster_file
+from raftpi.formats.endpoint import parse_endpoint
 from raftpi.local_cluster import processes
 from raftpi.local_cluster.processes import ClusterMismatch
+from raftpi.system.durable_file import replace_file
 
 TIMINGS = ("wired", "wifi", "slow")
 LARGEST_NODE_COUNT = 9

@@ -13,8 +13,8 @@ from typing import Any, TypeGuard
 
 from raftpi.command import Item
 from raftpi.errors import UsageError
-from raftpi.json_documents import check_fields, parse_data
-from raftpi.json_input import MAX_JSON_BYTES, JsonReader
+from raftpi.formats.json_documents import check_fields, parse_data
+from raftpi.formats.json_input import MAX_JSON_BYTES, JsonReader
 
 FORMAT = "raftpi backup"
 EXAMPLE = '{"key": "room/attic", "value": "21.5"}'

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Refused, Unavailable
 from raftpi.fsck.repair import DirectoryState
+from raftpi.health.several_clusters import NodeInCluster, clusters_of
 from raftpi.recovery.target import Target
-from raftpi.several_clusters import NodeInCluster, clusters_of
 from raftpi.status import NodeStatus
 
 # In a leader's refusal if it may accept the same change a moment later. Leaders of release 4adea4d

@@ -15,7 +15,7 @@ from typing import IO, Any
 
 from raftpi.command import Item
 from raftpi.errors import Refused, UsageError
-from raftpi.json_input import MAX_JSON_BYTES, JsonReader
+from raftpi.formats.json_input import MAX_JSON_BYTES, JsonReader
 from raftpi.recovery.key_documents import (
     FORMAT,
     MAX_FIELD_COUNT,

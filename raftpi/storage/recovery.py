@@ -17,8 +17,8 @@ whether a node can start.
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from raftpi.entry_codec import KINDS, unpack_entry
 from raftpi.errors import DamagedData, NoSpace, ProtocolError, RaftpiError
+from raftpi.formats.entry_codec import KINDS, unpack_entry
 from raftpi.raft.log import EntryKind, LogEntry, SnapshotMeta
 from raftpi.raft.ready import HardState
 from raftpi.storage.damage import (

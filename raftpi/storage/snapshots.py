@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from struct import Struct
 
-from raftpi.entry_codec import pack_snapshot_meta, unpack_snapshot_meta
 from raftpi.errors import DamagedData, NoSpace, ProtocolError, RaftpiError
+from raftpi.formats.entry_codec import pack_snapshot_meta, unpack_snapshot_meta
 from raftpi.raft.log import SnapshotMeta
 from raftpi.storage.damage import Damage, DamageFound, DamageKind
 from raftpi.storage.directory import (

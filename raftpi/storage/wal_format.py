@@ -14,8 +14,8 @@ from enum import Enum, IntEnum
 from struct import Struct
 from typing import NamedTuple
 
-from raftpi.entry_codec import pack_configuration, pack_payload, unpack_configuration
 from raftpi.errors import ProtocolError
+from raftpi.formats.entry_codec import pack_configuration, pack_payload, unpack_configuration
 from raftpi.raft.log import LogEntry, SnapshotMeta
 from raftpi.raft.ready import HardState
 from raftpi.storage.damage import DamageFound, DamageKind

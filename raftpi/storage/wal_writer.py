@@ -13,8 +13,8 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from raftpi.entry_codec import pack_payload
 from raftpi.errors import NoSpace, StorageFailure
+from raftpi.formats.entry_codec import pack_payload
 from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.raft.ready import Batch, HardState
 from raftpi.storage.directory import (

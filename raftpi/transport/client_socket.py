@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import zmq
 
-from raftpi.endpoint import IPV4
+from raftpi.formats.endpoint import IPV4
 from raftpi.transport.client_protocol import CallerRole
 from raftpi.transport.curve import (
     CLIENT_DOMAIN,

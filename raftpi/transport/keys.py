@@ -21,9 +21,9 @@ from typing import Any
 
 import zmq
 
-from raftpi.durable_file import replace_file, set_mode, sync_directory
-from raftpi.endpoint import normal_endpoint
 from raftpi.errors import KeyProblem
+from raftpi.formats.endpoint import normal_endpoint
+from raftpi.system.durable_file import replace_file, set_mode, sync_directory
 
 KEY_CHARACTERS = 40
 FILE_BYTES = 4096

@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from raftpi.entry_codec import (
+from raftpi.errors import ProtocolError
+from raftpi.formats.entry_codec import (
     KINDS,
     pack_configuration,
     pack_payload,
@@ -26,7 +27,6 @@ from raftpi.entry_codec import (
     unpack_configuration,
     unpack_snapshot_meta,
 )
-from raftpi.errors import ProtocolError
 from raftpi.raft.configuration import Configuration
 from raftpi.raft.log import EntryKind, LogEntry, SnapshotMeta
 from raftpi.raft.messages import (

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 import zmq
 
-from raftpi import clock
+from raftpi.system import clock
 from raftpi.transport.curve import (
     PEER_DOMAIN,
     Credentials,

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable
 from threading import Lock, Thread
 
-from raftpi.endpoint import name_in, numeric_endpoint, with_address
+from raftpi.formats.endpoint import name_in, numeric_endpoint, with_address
 
 # Returns the addresses of a host name in the order in which to try them, or () if it has none.
 Lookup = Callable[[str], tuple[str, ...]]

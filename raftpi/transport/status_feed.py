@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 
 import zmq
 
-from raftpi import clock
+from raftpi.system import clock
 from raftpi.transport.curve import (
     CLIENT_DOMAIN,
     Credentials,

@@ -25,9 +25,9 @@ from urllib.parse import parse_qs, urlsplit
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from raftpi.config.file import Config, WebSection
-from raftpi.endpoint import parse_endpoint
 from raftpi.errors import ConfigurationError
-from raftpi.systemd import Journal
+from raftpi.formats.endpoint import parse_endpoint
+from raftpi.system.systemd import Journal
 from raftpi.web.large_bodies import UPLOADS_BYTES, WAIT_S, ByteBudget
 from raftpi.web.tokens import ADMIN, Tokens
 

@@ -20,7 +20,7 @@ from raftpi.coordination import (
     Watch,
 )
 from raftpi.errors import LeaseLost
-from raftpi.json_documents import (
+from raftpi.formats.json_documents import (
     check_fields,
     lock_document,
     parse_data,

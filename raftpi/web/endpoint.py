@@ -21,8 +21,8 @@ from starlette.routing import Route
 
 from raftpi import __version__
 from raftpi.errors import RaftpiError, Timeout, Unavailable
-from raftpi.json_documents import MAX_REVISION
-from raftpi.json_input import read_object
+from raftpi.formats.json_documents import MAX_REVISION
+from raftpi.formats.json_input import read_object
 from raftpi.web.gateway import Gateway
 from raftpi.web.large_bodies import SMALL_BYTES, PacedResponse
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from starlette.requests import Request
 
-from raftpi.json_documents import MAX_TTL_S, parse_duration_s
+from raftpi.formats.json_documents import MAX_TTL_S, parse_duration_s
 from raftpi.web.endpoint import LEASE, NUMBER, Problem, Schema, number_in_query
 
 WRONG_NAMES = ("ttl_ms", "TTL", "expire")

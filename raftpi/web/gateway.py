@@ -28,7 +28,7 @@ from raftpi.client.status_changes import (
     status_changes,
 )
 from raftpi.config.file import Config
-from raftpi.json_documents import (
+from raftpi.formats.json_documents import (
     Document,
     NodeInfo,
     NodeView,

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping
 from raftpi.client.text_commands import ListKeys, TextCommand
 from raftpi.command import CompareAndSwap, Delete, Get, Put
 from raftpi.errors import UsageError
-from raftpi.json_documents import parse_data
+from raftpi.formats.json_documents import parse_data
 from raftpi.web.endpoint import TEXT, Schema
 
 # The fields of each operation. Each may have "_base64" at the end of its name instead.

@@ -32,7 +32,7 @@ from raftpi.coordination import (
     Transaction,
     Watch,
 )
-from raftpi.json_documents import (
+from raftpi.formats.json_documents import (
     Document,
     entry_document,
     json_text,

@@ -16,7 +16,7 @@ from raftpi.client.watch_calls import WatchEvent
 from raftpi.command import List
 from raftpi.coordination import KeyChange, LockState, Watch
 from raftpi.errors import RaftpiError
-from raftpi.json_documents import Document
+from raftpi.formats.json_documents import Document
 from raftpi.web.watches import SharedWatches
 
 ROW_COUNT = 200

@@ -11,7 +11,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from raftpi.json_documents import NodeView
+from raftpi.formats.json_documents import NodeView
 from raftpi.web.endpoint import ANY, ApiOperation, Problem, gateway_of
 
 

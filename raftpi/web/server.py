@@ -19,15 +19,15 @@ from pathlib import Path
 import uvicorn
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from raftpi import clock
 from raftpi.chaos import Drills
 from raftpi.client import AsyncClient
 from raftpi.client.cluster_monitor import StatusFeeds, current_credentials
 from raftpi.config.file import Config, WebSection, load_config
-from raftpi.endpoint import Endpoint, parse_listen
 from raftpi.errors import ConfigurationError, StorageFailure, UsageError
-from raftpi.json_documents import NodeInfo
-from raftpi.systemd import Journal, open_watchdog
+from raftpi.formats.endpoint import Endpoint, parse_listen
+from raftpi.formats.json_documents import NodeInfo
+from raftpi.system import clock
+from raftpi.system.systemd import Journal, open_watchdog
 from raftpi.transport.keys import ClientKey, load_client_key
 from raftpi.web.access_control import AccessControl, client_network
 from raftpi.web.application import end_streams, make_application

@@ -13,8 +13,8 @@ from hashlib import sha256
 from pathlib import Path
 
 from raftpi.config.schema import NAME_PATTERN
-from raftpi.durable_file import replace_file
 from raftpi.errors import KeyProblem
+from raftpi.system.durable_file import replace_file
 
 ADMIN, READ = "admin", "read"
 HEAD = """# Who may use this board's HTTP gateway. `raftpi web-token` writes this file.

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from raftpi import clock
 from raftpi.client import AsyncClient
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.status import EntryTimes
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.trace import Span, TracerProvider

@@ -21,7 +21,7 @@ from raftpi.client.watch_calls import WatchEvent, WatchState
 from raftpi.client.watches import AsyncWatch
 from raftpi.coordination import KeyChange, LockState, Watch
 from raftpi.errors import RaftpiError, Timeout, Unavailable
-from raftpi.json_documents import Document, change_document
+from raftpi.formats.json_documents import Document, change_document
 from raftpi.web.large_bodies import SMALL_BYTES, ByteBudget
 
 T = TypeVar("T")

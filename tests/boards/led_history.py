@@ -1,7 +1,7 @@
 """What an LED has shown over time, calculated from the changes of its three pins.
 
 A line of the record is `<µs of CLOCK_MONOTONIC> <pin> <0|1>`, appended at each change. The names in
-`PATTERNS` are those of `raftpi.status_led.describe`.
+`PATTERNS` are those of `raftpi.health.status_led.describe`.
 """
 
 import sys

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.status_led import (
+from raftpi.health.status_led import (
     CUT_OFF,
     ELECTION,
     FOLLOWER,

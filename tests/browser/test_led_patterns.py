@@ -8,7 +8,7 @@ from threading import Thread
 import pytest
 from playwright.sync_api import Browser, Page
 
-from raftpi.status_led import Color, LedState, Pattern, describe, rgb_at
+from raftpi.health.status_led import Color, LedState, Pattern, describe, rgb_at
 from tests import ROOT
 
 pytestmark = pytest.mark.slow

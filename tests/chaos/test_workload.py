@@ -8,7 +8,7 @@ import pytest
 from raftpi.chaos.workload import DrillWorkload, HistoryRecorder
 from raftpi.client import Entry
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome
+from raftpi.verification.linearizability import Operation, OperationKind, OperationOutcome
 from tests.chaos.fakes import FakeClient
 from tests.instant_loop import instantly, now_us
 

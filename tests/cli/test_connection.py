@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from raftpi import find_cluster
 from raftpi.cli import connection
 from raftpi.cli.connection import find
+from raftpi.client import find_cluster
+from raftpi.client.find_cluster import from_config
 from raftpi.errors import UsageError
-from raftpi.find_cluster import from_config
 from raftpi.local_cluster.files import create_files
 from raftpi.transport.keys import Trust, TrustedNode, format_trust, make_key_pair, write_key
 

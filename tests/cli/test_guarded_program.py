@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from raftpi import clock
 from raftpi.cli import descendants
 from raftpi.cli.descendants import Descendants
 from raftpi.cli.guard_processes import _Starter
 from raftpi.cli.guarded_program import Guard, GuardKilled
+from raftpi.system import clock
 from tests import ROOT
 from tests.cluster.waiting import wait_until
 

@@ -10,9 +10,9 @@ import pytest
 
 from raftpi.cli import sim as command
 from raftpi.cli.main import main
-from raftpi.sim.node_driver import CodeUnderTest
-from raftpi.sim.plan import PlanOverrides
-from raftpi.sim.run import RunReport, run_seed
+from raftpi.verification.sim.node_driver import CodeUnderTest
+from raftpi.verification.sim.plan import PlanOverrides
+from raftpi.verification.sim.run import RunReport, run_seed
 from tests.sim.broken import FALLEN
 
 SHORT = ("--clients", "1", "--faults", "0.5")
@@ -62,7 +62,7 @@ def test_a_run_can_be_recorded(capsys: pytest.CaptureFixture[str], tmp_path: Pat
 def test_a_long_recording_says_what_is_missing(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("raftpi.recording.MAX_STEP_COUNT", 100)
+    monkeypatch.setattr("raftpi.verification.recording.MAX_STEP_COUNT", 100)
     path = tmp_path / "run.json"
     assert main(["sim", "--seed", "3", "--quiet", "--record", str(path), *SHORT]) == 0
     omitted = json.loads(path.read_text(encoding="utf-8"))["omitted"]
@@ -100,7 +100,7 @@ def falls(monkeypatch: pytest.MonkeyPatch) -> int:
     """Let the command run a node with a bug, and return a seed that fails."""
     monkeypatch.setattr(command, "run_seed", broken_run)
     monkeypatch.setattr(command, "run_seeds", broken_runs)
-    monkeypatch.setattr("raftpi.sim.run.run_seed", broken_run)
+    monkeypatch.setattr("raftpi.verification.sim.run.run_seed", broken_run)
     for seed in range(20):
         if broken_run(seed).failed:
             return seed

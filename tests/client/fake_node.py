@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import zmq
 
-from raftpi import clock
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import (
     FEATURE_LEVEL,
@@ -23,6 +22,7 @@ from raftpi.coordination import (
 )
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.status import NodeStatus, pack_status
+from raftpi.system import clock
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
     CommandRequest,

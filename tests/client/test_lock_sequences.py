@@ -14,9 +14,9 @@ from random import Random
 
 import pytest
 
-from raftpi import clock
 from raftpi.client import AsyncClient, Client
 from raftpi.errors import LockLost, Timeout, Unavailable, UsageError
+from raftpi.system import clock
 from raftpi.transport.client_protocol import RenewRequest
 from tests.client.fake_node import FakeCluster
 from tests.client.test_locks import pass_s

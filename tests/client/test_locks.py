@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from raftpi import clock
 from raftpi.client import AsyncClient, Client, Leader, Lock, Put
 from raftpi.coordination import EndLease, Transaction, Unlock, is_extended, unpack_extended
 from raftpi.errors import LeaseLost, LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
 from raftpi.kv.validation import MachineSettings, pack_settings
+from raftpi.system import clock
 from raftpi.transport.client_protocol import (
     CommandRequest,
     RejectedReply,

@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from raftpi import clock
 from raftpi.client import AsyncClient, Client
 from raftpi.errors import LeaseLost, LockLost, Unavailable, UsageError
+from raftpi.system import clock
 from raftpi.transport.client_protocol import RenewRequest, WatchRequest
 from tests.client.fake_node import FakeCluster
 from tests.client.test_locks import SHORT_S, pass_s, silent, wait_until

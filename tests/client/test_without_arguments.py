@@ -4,8 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi import find_cluster
-from raftpi.client import Client
+from raftpi.client import Client, find_cluster
 from raftpi.errors import UsageError
 from raftpi.transport.keys import Trust, TrustedNode, format_trust, make_key_pair, write_key
 from tests.client.fake_node import FakeCluster

@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from raftpi import clock
 from raftpi.chaos import DrillPlan, Drills, DrillState
 from raftpi.chaos.leadership import StatusTracker, find_problem
 from raftpi.client import AsyncClient, Client
 from raftpi.client.cluster_monitor import open_status_feeds
+from raftpi.system import clock
 
 
 async def run_drill(make_client: Callable[[], AsyncClient], plan: DrillPlan) -> DrillState:

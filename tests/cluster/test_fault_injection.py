@@ -9,9 +9,9 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.errors import Refused
+from raftpi.health.status_led import NEEDS_PERSON, led_state
 from raftpi.local_cluster.cluster import LocalCluster, StopResult
 from raftpi.status import NodeStatus
-from raftpi.status_led import NEEDS_PERSON, led_state
 from tests.cluster.waiting import status_of, wait_until, wait_until_whole
 
 # Long enough to observe the fault on a busy machine.

@@ -12,10 +12,10 @@ import pytest
 
 from raftpi.client import Client, Put
 from raftpi.errors import Timeout, Unavailable
-from raftpi.linearizability import SearchResult, check
+from raftpi.health.status_led import NEEDS_PERSON, led_state
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import NodeStatus
-from raftpi.status_led import NEEDS_PERSON, led_state
+from raftpi.verification.linearizability import SearchResult, check
 from tests.cluster.waiting import status_of, wait_until, wait_until_whole
 from tests.cluster.workload import Workload
 

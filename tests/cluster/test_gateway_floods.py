@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.json_input import MAX_PART_COUNT
+from raftpi.formats.json_input import MAX_PART_COUNT
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.local_cluster.processes import HOST, is_free
 from raftpi.web.server import ADDRESS_CONNECTION_COUNT

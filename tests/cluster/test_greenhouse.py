@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from raftpi import clock
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.system import clock
 from tests import ROOT
 from tests.cluster.waiting import wait_until, wait_until_whole
 

@@ -6,8 +6,8 @@ import random
 import pytest
 
 from raftpi.client import Client
-from raftpi.linearizability import SearchResult, check
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.verification.linearizability import SearchResult, check
 from tests.cluster.waiting import wait_until_whole
 from tests.cluster.workload import Workload
 

@@ -11,10 +11,10 @@ from itertools import pairwise
 
 import pytest
 
-from raftpi import clock
 from raftpi.client import Client
 from raftpi.errors import LockLost
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.system import clock
 from tests.cluster.waiting import wait_until_whole
 
 HOLDER_COUNT = 4

@@ -8,7 +8,7 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.errors import DirectoryRefused
-from raftpi.status_led import NEEDS_PERSON, led_state
+from raftpi.health.status_led import NEEDS_PERSON, led_state
 from tests.cluster.guarded import GuardedCluster
 from tests.cluster.waiting import wait_until
 

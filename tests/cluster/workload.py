@@ -4,11 +4,11 @@ import random
 import threading
 from collections.abc import Sequence
 
-from raftpi import clock
 from raftpi.chaos.workload import HistoryRecorder, outcome_of_get
 from raftpi.client import Client
 from raftpi.errors import Timeout, Unavailable
-from raftpi.linearizability import OperationKind, OperationOutcome
+from raftpi.system import clock
+from raftpi.verification.linearizability import OperationKind, OperationOutcome
 
 KEY_COUNT = 16
 

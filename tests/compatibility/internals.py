@@ -17,7 +17,7 @@ from raftpi.cli.status import StatusView, WearView
 from raftpi.config.file import check_text
 from raftpi.config.schema import KEYS
 from raftpi.coordination import is_extended
-from raftpi.entry_codec import pack_payload, unpack_entry
+from raftpi.formats.entry_codec import pack_payload, unpack_entry
 from raftpi.fsck.held_state import read_held_state
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import MachineSettings, pack_settings, unpack_settings

@@ -3,8 +3,8 @@
 import time
 from pathlib import Path
 
-from raftpi import clock
 from raftpi.daemon.backups import BackupMonitor
+from raftpi.system import clock
 from tests.cluster.waiting import wait_until
 from tests.recovery.saved_copies import CLUSTER, YEAR_S, save_copy
 

@@ -11,11 +11,10 @@ from raftpi.config.file import check_text
 from raftpi.daemon.client_api import MAX_DURATION_US, ClientRequestHandler, IdentifyTimer
 from raftpi.daemon.fault_injection import FaultInjector
 from raftpi.daemon.faulty_disk import FaultyDisk
-from raftpi.entry_codec import pack_payload
+from raftpi.formats.entry_codec import pack_payload
 from raftpi.node.status import status_of
 from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.raft.ready import Batch
-from raftpi.sim.cluster import VirtualCluster
 from raftpi.status import unpack_status, unpack_times
 from raftpi.transport.client_protocol import (
     CallerRole,
@@ -41,6 +40,7 @@ from raftpi.transport.client_protocol import (
     unpack_reply,
 )
 from raftpi.transport.client_socket import ClientSocket
+from raftpi.verification.sim.cluster import VirtualCluster
 
 MEMBERS = "\n".join(
     f'[[member]]\nid = {i}\nname = "pi{i}"\npeer = "tcp://127.0.0.1:{7100 + i}"\n'

@@ -12,7 +12,6 @@ from raftpi.coordination import (
     unpack_state_page,
     unpack_watched,
 )
-from raftpi.sim.cluster import VirtualCluster
 from raftpi.status import unpack_status
 from raftpi.transport.client_protocol import (
     WATCH_KEYS,
@@ -30,6 +29,7 @@ from raftpi.transport.client_protocol import (
     WatchRequest,
     pack_request,
 )
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.daemon.test_client_api import Front
 from tests.node.coordination import new_cluster
 

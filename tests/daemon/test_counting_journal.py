@@ -7,7 +7,7 @@ import pytest
 
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.node.members import MemberChange
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.test_journal import Collector
 
 SECOND_US = 1_000_000

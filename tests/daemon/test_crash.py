@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from raftpi.daemon import crash as crash_module
-from raftpi.systemd import Journal, SystemdNotifier
+from raftpi.system.systemd import Journal, SystemdNotifier
 
 # Crashes at its first start. After its return it prints its process id, open files and arguments.
 PROGRAM = """
 import os, sys
 from raftpi.daemon.crash import BACK_AT, crash, wait_after_crash
-from raftpi.systemd import Journal
-from raftpi.systemd import SystemdNotifier
+from raftpi.system.systemd import Journal
+from raftpi.system.systemd import SystemdNotifier
 
 is_back = BACK_AT in os.environ
 if not wait_after_crash():

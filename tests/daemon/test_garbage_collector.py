@@ -7,7 +7,7 @@ import pytest
 
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.daemon.node_setup import avoid_full_collections
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 
 @pytest.fixture(autouse=True)

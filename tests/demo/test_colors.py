@@ -1,7 +1,7 @@
 """The colours of the LEDs on the screen."""
 
 from raftpi.demo.screen import screen_color, text_color
-from raftpi.status_led import FOLLOWER, IDENTIFY, LEADER, NEEDS_PERSON, OFFLINE, rgb_at
+from raftpi.health.status_led import FOLLOWER, IDENTIFY, LEADER, NEEDS_PERSON, OFFLINE, rgb_at
 
 
 def test_each_state_has_its_own_colour() -> None:

@@ -11,8 +11,8 @@ from raftpi.demo.text import (
     node_display,
     short_lines,
 )
+from raftpi.health.status_led import FOLLOWER, LEADER, OFFLINE
 from raftpi.status import NodeStatus
-from raftpi.status_led import FOLLOWER, LEADER, OFFLINE
 from tests.demo.fakes import make_status
 
 

@@ -9,11 +9,12 @@ from functools import cache
 
 import pytest
 
-from raftpi import errors, status_led
+from raftpi import errors
 from raftpi.cli.arguments import build
 from raftpi.cli.status import HEAD
 from raftpi.config.schema import KEYS
-from raftpi.json_documents import status_document
+from raftpi.formats.json_documents import status_document
+from raftpi.health import status_led
 from raftpi.status import NodeStatus
 from tests import ROOT
 from tests.docs.test_hardware_guide import anchor

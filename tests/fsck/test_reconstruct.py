@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from raftpi.entry_codec import pack_payload
 from raftpi.errors import DirectoryRefused, RaftpiError
+from raftpi.formats.entry_codec import pack_payload
 from raftpi.fsck.check import inspect
 from raftpi.fsck.reconstruct import DirectoryPayloads, PayloadSource, collect_payloads
 from raftpi.fsck.repair import RepairReport, repair

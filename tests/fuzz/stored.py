@@ -20,10 +20,10 @@ from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.snapshots import framed
 from raftpi.node.startup import restore_machine
-from raftpi.sim.disk import VirtualDisk
 from raftpi.storage import wal_format as wal
 from raftpi.storage.directory import SEGMENT_MAGIC, make_file_header
 from raftpi.storage.disk import SECTOR_BYTES
+from raftpi.verification.sim.disk import VirtualDisk
 from tests.compatibility.internals import applied
 from tests.compatibility.today import commands_of_level_2
 from tests.fuzz.generator import altered_bytes, altered_msgpack, altered_number, one_of

@@ -5,8 +5,8 @@ from pathlib import Path
 import msgpack
 import pytest
 
+from raftpi.client.find_cluster import from_config
 from raftpi.doctor.hardware import parse_span_s
-from raftpi.find_cluster import from_config
 from tests.fuzz.decoders import DECODERS
 from tests.fuzz.generator import DEEP_COUNT
 

@@ -9,12 +9,12 @@ from typing import ClassVar
 import pytest
 from gpiozero.pins.mock import MockFactory, MockPWMPin
 
-from raftpi import status_led
 from raftpi.config.file import LedSection, check_text
 from raftpi.errors import ConfigurationError, StorageFailure, UsageError
+from raftpi.health import status_led
+from raftpi.health.status_led import CUT_OFF, LEADER, MEMBER_SILENT, OFFLINE, LedState, Pattern
 from raftpi.led import gpio
 from raftpi.led.gpio import BEEP_US, Buzzer, LedDriver
-from raftpi.status_led import CUT_OFF, LEADER, MEMBER_SILENT, OFFLINE, LedState, Pattern
 from tests.led.fake_chips import BOARDS, FORBIDDEN, OTHER, answer_for_chips, create_chips
 
 PINS = (17, 27, 22)

@@ -54,7 +54,8 @@ def test_a_machine_without_gpio_pins_is_no_error(tmp_path: Path) -> None:
         f"kernel_gpio.DEVICES = {str(tmp_path)!r}; "
         f"kernel_gpio.show_red({str(tmp_path)!r}, os.environ); "
         "assert kernel_gpio.held is None; kernel_gpio.release(); "
-        "print(sorted({'gpiozero', 'zmq', 'argparse', 'raftpi.status_led'} & set(sys.modules)))"
+        "heavy = {'gpiozero', 'zmq', 'argparse', 'raftpi.health.status_led'}; "
+        "print(sorted(heavy & set(sys.modules)))"
     )
     done = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=60

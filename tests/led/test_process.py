@@ -11,12 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.led import process
-from raftpi.led.gpio import Buzzer
-from raftpi.led.process import LedProcess, LedTracker
-from raftpi.local_cluster.cluster import LocalCluster
-from raftpi.status import NodeStatus, pack_status
-from raftpi.status_led import (
+from raftpi.health.status_led import (
     CUT_OFF,
     ELECTION,
     FOLLOWER,
@@ -27,6 +22,11 @@ from raftpi.status_led import (
     LedState,
     Pattern,
 )
+from raftpi.led import process
+from raftpi.led.gpio import Buzzer
+from raftpi.led.process import LedProcess, LedTracker
+from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.status import NodeStatus, pack_status
 from tests import ROOT
 from tests.led.test_gpio import section
 

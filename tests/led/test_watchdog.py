@@ -3,7 +3,7 @@
 import socket
 from pathlib import Path
 
-from raftpi.systemd import open_watchdog
+from raftpi.system.systemd import open_watchdog
 
 
 def test_without_systemd_nothing_is_sent() -> None:

@@ -4,7 +4,7 @@ from raftpi.command import Delete, Put, Stamp, pack_command
 from raftpi.daemon.memory import DATA_PART
 from raftpi.node import CommandCommitted, RequestRejected
 from raftpi.node.data_limit import REPORT_INTERVAL_US
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import outcome
 
 TABLE = {

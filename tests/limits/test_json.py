@@ -5,7 +5,13 @@ from io import BytesIO
 import pytest
 
 from raftpi.errors import UsageError
-from raftpi.json_input import MAX_DEPTH, MAX_DIGITS, MAX_JSON_BYTES, MAX_PART_COUNT, read_object
+from raftpi.formats.json_input import (
+    MAX_DEPTH,
+    MAX_DIGITS,
+    MAX_JSON_BYTES,
+    MAX_PART_COUNT,
+    read_object,
+)
 
 TABLE = {
     "JSON for one key in a file, a transaction or a request": f"{MAX_JSON_BYTES >> 20} MiB; "

@@ -2,7 +2,7 @@
 
 from raftpi.config.file import RECOMMENDED_MEMBER_COUNT, check_text
 from raftpi.node import CommandCommitted, MembershipChangeStarted, RequestRejected
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.config.test_file import member
 from tests.node.test_node import followers, outcome, put
 

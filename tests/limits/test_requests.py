@@ -6,7 +6,7 @@ from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.store import ANSWER_BYTES
 from raftpi.node import NotLeader
 from raftpi.node.client_requests import WAITING_LIMIT_BYTES, WAITING_LIMIT_COUNT
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import put
 
 TABLE = {

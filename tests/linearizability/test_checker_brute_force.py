@@ -6,7 +6,13 @@ from itertools import combinations, permutations
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome, SearchResult, check
+from raftpi.verification.linearizability import (
+    Operation,
+    OperationKind,
+    OperationOutcome,
+    SearchResult,
+    check,
+)
 
 
 def explained(order: Sequence[Operation]) -> bool:

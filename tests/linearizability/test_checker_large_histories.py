@@ -5,7 +5,13 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome, SearchResult, check
+from raftpi.verification.linearizability import (
+    Operation,
+    OperationKind,
+    OperationOutcome,
+    SearchResult,
+    check,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome
+from raftpi.verification.linearizability import Operation, OperationKind, OperationOutcome
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,13 @@
 
 import pytest
 
-from raftpi.linearizability import Operation, OperationKind, OperationOutcome, SearchResult, check
+from raftpi.verification.linearizability import (
+    Operation,
+    OperationKind,
+    OperationOutcome,
+    SearchResult,
+    check,
+)
 
 
 def put(value: bytes, called_at: float, returned_at: float, revision: int) -> Operation:

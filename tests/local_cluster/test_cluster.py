@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from raftpi.client.find_cluster import NoCluster
 from raftpi.errors import Unavailable, UsageError
-from raftpi.find_cluster import NoCluster
 from raftpi.local_cluster import cluster as cluster_module
 from raftpi.local_cluster import files
 from raftpi.local_cluster.cluster import LocalCluster, StopResult

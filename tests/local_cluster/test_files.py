@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from raftpi.client.find_cluster import NoCluster
 from raftpi.errors import UsageError
-from raftpi.find_cluster import NoCluster
 from raftpi.local_cluster import files
 from raftpi.local_cluster.files import (
     ClusterRecord,
@@ -74,7 +74,7 @@ def test_a_failed_write_leaves_the_old_record(
     def fail(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("raftpi.durable_file.os.fsync", fail)
+    monkeypatch.setattr("raftpi.system.durable_file.os.fsync", fail)
     with pytest.raises(OSError, match="No space"):
         write_record(tmp_path, RECORD.with_pid(1, 5))
     assert read_record(tmp_path) == RECORD

@@ -33,7 +33,7 @@ LIMIT_S = 600
 NEVER_ENDS = "a run that never ends"
 PROGRAM = f"""\
 import faulthandler, sys
-from raftpi.sim.run import run_seed
+from raftpi.verification.sim.run import run_seed
 from tests.mutants.catalogue import mutant_named
 mutant = mutant_named(sys.argv[1])
 mutant.infect()

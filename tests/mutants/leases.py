@@ -35,9 +35,9 @@ from raftpi.node.watches import Watches
 from raftpi.raft.events import Propose
 from raftpi.raft.log import EntryKind
 from raftpi.raft.ready import Role
-from raftpi.sim import coordination_run
-from raftpi.sim.virtual_time import DriftingClock
 from raftpi.transport.client_protocol import CommandRequest
+from raftpi.verification.sim import coordination_run
+from raftpi.verification.sim.virtual_time import DriftingClock
 from tests.mutants import members
 from tests.mutants.mutant import lease_mutant
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from raftpi.sim.plan import PlanOverrides
+from raftpi.verification.sim.plan import PlanOverrides
 
 # Bugs of this kind are only found by runs with watches, leases and locks. These are short ones.
 COORDINATION = "C"

@@ -15,7 +15,7 @@ from raftpi.coordination import (
     unpack_extended_result,
 )
 from raftpi.node import CommandCommitted, RequestOutcome
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 TTL_US = 2_000_000
 

@@ -1,7 +1,7 @@
 """Counts of the messages that the nodes of a simulated cluster have sent."""
 
 from raftpi.raft.messages import AppendEntries
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 
 def count_sent(cluster: VirtualCluster, kind: type) -> int:

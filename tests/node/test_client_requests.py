@@ -5,7 +5,7 @@ import pytest
 from raftpi.command import Get, pack_query, unpack_listing
 from raftpi.node import CommandCommitted, NotLeader, QueryAnswered, RequestRejected, TransferStarted
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import followers, outcome, put
 
 

@@ -9,7 +9,7 @@ from raftpi.node.data_limit import REPORT_INTERVAL_US, MemberLimits
 from raftpi.node.status import status_of
 from raftpi.raft.messages import MemberReport
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.coordination import new_cluster
 from tests.node.test_node import followers, outcome
 

@@ -1,14 +1,14 @@
 """Nodes with a full disk: leadership, replies to clients, and recovery."""
 
 from raftpi.command import Get, pack_query
+from raftpi.health.status_led import NEEDS_PERSON, led_state
 from raftpi.node import CommandCommitted, NotLeader, QueryAnswered
 from raftpi.node.disk_jobs import CHECK_INTERVAL_US
 from raftpi.node.status import status_of
 from raftpi.raft.messages import AppendEntriesResponse
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
 from raftpi.status import NodeStatus
-from raftpi.status_led import NEEDS_PERSON, led_state
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import followers, outcome, put
 
 SETTLE_US = 500_000

@@ -14,7 +14,7 @@ from raftpi.node import (
 )
 from raftpi.node.feature_level import FOUNDING_US
 from raftpi.node.status import status_of
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.coordination import Session, call, new_cluster
 from tests.node.test_node import followers
 

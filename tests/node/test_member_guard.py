@@ -4,7 +4,7 @@ import pytest
 
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.node import CommandCommitted, MembershipChangeStarted, RequestRejected
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 S = 1_000_000
 

@@ -13,7 +13,7 @@ from raftpi.node import (
 from raftpi.node.status import status_of
 from raftpi.raft.messages import AppendEntries, Heartbeat, RequestPreVote, RequestVote
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.sent import appended_bytes, count_sent
 
 ELECTION_US = 300_000

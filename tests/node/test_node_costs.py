@@ -12,9 +12,9 @@ import pytest
 from raftpi.command import Get, Put, Stamp, pack_command, pack_query
 from raftpi.node import CommandCommitted, QueryAnswered
 from raftpi.raft.messages import AppendEntries, AppendEntriesResponse
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.disk import VirtualDisk, VirtualFile
 from raftpi.transport.peer_protocol import pack_frame
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.disk import VirtualDisk, VirtualFile
 
 COUNT = 100
 VALUE_BYTES = 256

@@ -3,7 +3,7 @@
 from raftpi.command import Get, pack_query
 from raftpi.node import CommandCommitted, NotLeader, OutcomeUnknown, RequestOutcome
 from raftpi.raft.messages import AppendEntriesResponse
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import followers, put
 
 STALL_US = 120_000

@@ -12,7 +12,7 @@ from raftpi.command import Get, pack_query, unpack_listing
 from raftpi.node import CommandCommitted
 from raftpi.raft.configuration import PROFILES
 from raftpi.raft.messages import AppendEntries, AppendEntriesResponse, Heartbeat
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import followers, put
 
 SECOND_US = 1_000_000

@@ -5,7 +5,7 @@ from copy import deepcopy
 from raftpi.node.status import status_of
 from raftpi.raft.ready import Role
 from raftpi.raft.replication import CONTRADICTION
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import followers, outcome, put
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from raftpi.command import Delete, Put, Stamp, pack_command
 from raftpi.node import CommandCommitted, RequestRejected
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 LIMIT_BYTES = 60_000
 CLIENT_COUNT = 12

@@ -17,9 +17,9 @@ from raftpi.node.disk_jobs import (
 )
 from raftpi.node.status import status_of
 from raftpi.raft.state import Limits
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import DIRECTORY, CodeUnderTest
 from raftpi.storage.scrub import ScrubStep
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.node_driver import DIRECTORY, CodeUnderTest
 
 PASS_US = 86_400_000_000
 TOTAL_BYTES = 64 * SLICE_BYTES

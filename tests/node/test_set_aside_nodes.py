@@ -9,8 +9,8 @@ from raftpi.raft.messages import (
     RequestVote,
     RequestVoteResponse,
 )
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import DIRECTORY
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.node_driver import DIRECTORY
 
 ANSWERS = (RequestVoteResponse, RequestPreVoteResponse, AppendEntriesResponse)
 

@@ -5,7 +5,7 @@ import pytest
 from raftpi.node.events import cut_off, member_heard_again, members_silent
 from raftpi.node.status import status_of
 from raftpi.raft.configuration import PROFILES
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 S = 1_000_000
 

@@ -3,7 +3,7 @@
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.state import Limits
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 
 def put(number: int, key: bytes = b"", value: bytes = b"value") -> bytes:

@@ -5,8 +5,8 @@ import pytest
 from raftpi.errors import DamagedData
 from raftpi.node.snapshots import framed
 from raftpi.node.startup import restore_machine
-from raftpi.sim.disk import VirtualDisk
 from raftpi.storage.store import NodeStorage
+from raftpi.verification.sim.disk import VirtualDisk
 from tests.node.fake_machine import FakeMachine
 from tests.storage.script import batch, bootstrap_entry, open_store
 from tests.storage.snapshot_script import meta, noting

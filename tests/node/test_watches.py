@@ -18,7 +18,7 @@ from raftpi.node import NotLeader, QueryAnswered
 from raftpi.node.watches import ROUND_COUNT, WAITING_LIMIT_COUNT
 from raftpi.raft.messages import AppendEntries
 from raftpi.raft.state import Limits
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.coordination import Session, call, keys, new_cluster, read_keys
 from tests.node.test_disk_full import empty, fill, write_until
 from tests.node.test_node import followers

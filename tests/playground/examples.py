@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from playground.python.rogue import pre_vote_left_out
-from raftpi.recording import Document, to_json
-from raftpi.search import recording
-from raftpi.search.exhaustive import search
-from raftpi.search.scenarios import SCENARIOS
-from raftpi.search.state_space import StateSpace
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.recorder import Recorder
+from raftpi.verification.recording import Document, to_json
+from raftpi.verification.search import recording
+from raftpi.verification.search.exhaustive import search
+from raftpi.verification.search.scenarios import SCENARIOS
+from raftpi.verification.search.state_space import StateSpace
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.recorder import Recorder
 from tests import ROOT
 from tests.search import bugs
 

@@ -9,7 +9,6 @@ import pytest
 
 from playground.python.board import Board, PeerChannels
 from playground.python.page_disk import Changes
-from raftpi import clock
 from raftpi.command import (
     List,
     Put,
@@ -23,6 +22,7 @@ from raftpi.command import (
 from raftpi.daemon.node_setup import SYSTEM_RANDOM
 from raftpi.errors import DirectoryRefused
 from raftpi.status import NodeStatus, unpack_status
+from raftpi.system import clock
 from raftpi.transport.client_protocol import (
     CommandRequest,
     CrashRequest,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.recording import to_json
+from raftpi.verification.recording import to_json
 from tests.playground.examples import EXAMPLES, path_of
 from tests.recording_reader import final_state
 

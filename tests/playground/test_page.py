@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from raftpi.sim.plan import PlanOverrides
-from raftpi.sim.run import run_seed
+from raftpi.verification.sim.plan import PlanOverrides
+from raftpi.verification.sim.run import run_seed
 from tests.browser.accessibility import accessibility_problems
 from tests.browser.chromium import OTHER_MACHINE
 from tests.playground.conftest import StaticServer
@@ -37,8 +37,8 @@ DISPLAYS = {
 SEED_COUNT = 20
 SIMULATE = """
 import json
-from raftpi.sim.run import run_seed
-from raftpi.sim.plan import PlanOverrides
+from raftpi.verification.sim.run import run_seed
+from raftpi.verification.sim.plan import PlanOverrides
 json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in {seeds}])
 """
 # Runs each of the Python programs in a worker of its own.

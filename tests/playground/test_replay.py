@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from raftpi.recording import Document, to_json
-from raftpi.sim.run import run_seed
+from raftpi.verification.recording import Document, to_json
+from raftpi.verification.sim.run import run_seed
 from tests import ROOT
 from tests.browser.accessibility import accessibility_problems
 from tests.playground.examples import path_of

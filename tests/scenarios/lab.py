@@ -8,9 +8,9 @@ leader.
 from raftpi.command import Get, Put, Stamp, pack_command, pack_query, unpack_listing
 from raftpi.node import CommandCommitted, Node
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.network import NetworkConditions
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.network import NetworkConditions
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 SECOND_US = 1_000_000
 # The unreliable network of the labs: up to 26 ms of delay, and a tenth of all messages lost.

@@ -4,11 +4,11 @@ from dataclasses import dataclass
 
 import pytest
 
-from raftpi.linearizability import Operation, SearchResult, check
 from raftpi.raft.ready import Role
-from raftpi.sim.client import VirtualClient, Workload
-from raftpi.sim.network import NetworkConditions
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.linearizability import Operation, SearchResult, check
+from raftpi.verification.sim.client import VirtualClient, Workload
+from raftpi.verification.sim.network import NetworkConditions
+from raftpi.verification.sim.virtual_time import SeededRandom
 from tests.scenarios.lab import SECOND_US, UNRELIABLE, Lab
 
 

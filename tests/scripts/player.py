@@ -57,8 +57,8 @@ from raftpi.node.interfaces import (
 from raftpi.raft.configuration import PROFILES
 from raftpi.raft.raft import Raft
 from raftpi.raft.state import Limits
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.trace import Trace, Verbosity, format_time
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.trace import Trace, Verbosity, format_time
 from tests.scripts.prepared_log import bootstrap_and_switch_off, write_log
 from tests.scripts.state_lines import disk_line, log_line, progress_line
 

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.raft.log import LogEntry
 from raftpi.raft.ready import Batch, HardState
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import DIRECTORY, SimulatedNode
 from raftpi.storage.store import NodeStorage
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.node_driver import DIRECTORY, SimulatedNode
 
 BOOTSTRAP_INDEX = 1
 

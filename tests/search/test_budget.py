@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.search.budget import UNLIMITED, Budget
+from raftpi.verification.search.budget import UNLIMITED, Budget
 
 
 def test_each_kind_has_its_own_count_and_all_have_one_together() -> None:

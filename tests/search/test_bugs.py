@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from raftpi.search.exhaustive import search
-from raftpi.search.scenarios import SCENARIOS, Scenario, learning, new_cluster
-from raftpi.search.shorten import replay, shorten
-from raftpi.search.state_space import StateSpace
-from raftpi.search.walks import walk
+from raftpi.verification.search.exhaustive import search
+from raftpi.verification.search.scenarios import SCENARIOS, Scenario, learning, new_cluster
+from raftpi.verification.search.shorten import replay, shorten
+from raftpi.verification.search.state_space import StateSpace
+from raftpi.verification.search.walks import walk
 from tests.search import bugs
 
 UPGRADE = SCENARIOS["upgrade"]

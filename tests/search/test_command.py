@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.cli.main import main
-from raftpi.search.scenarios import SCENARIOS
+from raftpi.verification.search.scenarios import SCENARIOS
 from tests.search import bugs
 
 

@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 
-from raftpi.search.exhaustive import ReachedStates, search
-from raftpi.search.replica import Replica, Rules
-from raftpi.search.scenarios import (
+from raftpi.verification.search.exhaustive import ReachedStates, search
+from raftpi.verification.search.replica import Replica, Rules
+from raftpi.verification.search.scenarios import (
     DOUBTS,
     ELECTION,
     HEARTBEATS,
@@ -15,7 +15,7 @@ from raftpi.search.scenarios import (
     WRITES_TAKE_TIME,
     Size,
 )
-from raftpi.search.state_space import ClusterState, Setting, StateSpace
+from raftpi.verification.search.state_space import ClusterState, Setting, StateSpace
 
 QUICK = [name for name, one in SCENARIOS.items() if one.size is Size.QUICK]
 SAMPLE_COUNT = 1_500

@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from raftpi.search.exhaustive import search
-from raftpi.search.recording import lines, path_of, record
-from raftpi.search.scenarios import SCENARIOS
-from raftpi.search.shorten import replay
-from raftpi.search.state_space import StateSpace
+from raftpi.verification.search.exhaustive import search
+from raftpi.verification.search.recording import lines, path_of, record
+from raftpi.verification.search.scenarios import SCENARIOS
+from raftpi.verification.search.shorten import replay
+from raftpi.verification.search.state_space import StateSpace
 from tests.recording_reader import final_state
 from tests.search import bugs
 

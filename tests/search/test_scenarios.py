@@ -2,10 +2,10 @@
 
 import pytest
 
-from raftpi.search.exhaustive import search
-from raftpi.search.scenarios import SCENARIOS, Size
-from raftpi.search.state_space import StateSpace
-from raftpi.search.walks import walk
+from raftpi.verification.search.exhaustive import search
+from raftpi.verification.search.scenarios import SCENARIOS, Size
+from raftpi.verification.search.state_space import StateSpace
+from raftpi.verification.search.walks import walk
 
 
 def names(size: Size) -> list[str]:

@@ -12,10 +12,10 @@ from raftpi.raft.log import LogEntry
 from raftpi.raft.messages import Message, RequestVoteResponse
 from raftpi.raft.ready import HardState, Ready, Role
 from raftpi.raft.state import ReplicaState
-from raftpi.sim.disk import Inode, VirtualDisk
-from raftpi.sim.node_driver import CodeUnderTest
 from raftpi.storage.disk import Disk
 from raftpi.storage.store import NodeStorage
+from raftpi.verification.sim.disk import Inode, VirtualDisk
+from raftpi.verification.sim.node_driver import CodeUnderTest
 
 
 class HastyNode(Node):

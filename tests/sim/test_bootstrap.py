@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import DIRECTORY
 from raftpi.storage.directory import DataDirectory
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.node_driver import DIRECTORY
 
 BOOTSTRAP_US = 400_000
 

@@ -1,9 +1,9 @@
 """Simulated clients repeat requests until they succeed, and record what they saw."""
 
-from raftpi.linearizability import Operation, OperationKind, SearchResult, check
-from raftpi.sim.client import VirtualClient, Workload
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.linearizability import Operation, OperationKind, SearchResult, check
+from raftpi.verification.sim.client import VirtualClient, Workload
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 
 def start_client(workload: Workload) -> tuple[VirtualCluster, VirtualClient, list[Operation]]:

@@ -2,16 +2,16 @@
 
 from raftpi.client.caller import CallEvent, ReplyReceived
 from raftpi.client.connection_events import EndpointLost, RequestSent
-from raftpi.sim.client_network import (
+from raftpi.transport.client_protocol import DiscoverRequest, pack_request
+from raftpi.verification.sim.client_network import (
     RETRANSMIT_US,
     SILENCE_US,
     ClientConnection,
     ClientLink,
     TrafficObserver,
 )
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.virtual_time import SeededRandom
-from raftpi.transport.client_protocol import DiscoverRequest, pack_request
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 LOST = EndpointLost(endpoint="tcp://pi1:7201")
 SOON_US = 10_000

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from raftpi.sim.client import VirtualClient
-from raftpi.sim.combinations import RARE_STATES, Combinations, RareState
-from raftpi.sim.plan import COMBINATION, SimulationPlan, draw
-from raftpi.sim.run import SimulationRun, run_plan, run_seed
-from raftpi.sim.trace import Trace
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.sim.client import VirtualClient
+from raftpi.verification.sim.combinations import RARE_STATES, Combinations, RareState
+from raftpi.verification.sim.plan import COMBINATION, SimulationPlan, draw
+from raftpi.verification.sim.run import SimulationRun, run_plan, run_seed
+from raftpi.verification.sim.trace import Trace
+from raftpi.verification.sim.virtual_time import SeededRandom
 from tests.sim.broken import VOTING_AHEAD
 
 EVERY_RARE_STATE = [rare_state for group in RARE_STATES for rare_state in group]

@@ -9,9 +9,9 @@ from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.log import LogEntry
 from raftpi.raft.messages import RequestVote, RequestVoteResponse
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.trace import CommitHistory
-from raftpi.sim.virtual_time import Violation
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.trace import CommitHistory
+from raftpi.verification.sim.virtual_time import Violation
 
 
 def cluster_with_entry() -> tuple[VirtualCluster, int]:

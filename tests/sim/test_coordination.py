@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from raftpi.sim.plan import PlanOverrides, command_for
-from raftpi.sim.run import run_seed, run_seeds
+from raftpi.verification.sim.plan import PlanOverrides, command_for
+from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.mutants.mutant import COORDINATION_RUNS
 
 QUICK_COUNT = 150

@@ -1,9 +1,9 @@
 """A board with a damaged log end that recovery cannot judge continues, but does not vote."""
 
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import QuorumSets, VirtualCluster
-from raftpi.sim.disk import VirtualDisk, corrupt_last_batch
-from raftpi.sim.node_driver import DIRECTORY
+from raftpi.verification.sim.cluster import QuorumSets, VirtualCluster
+from raftpi.verification.sim.disk import VirtualDisk, corrupt_last_batch
+from raftpi.verification.sim.node_driver import DIRECTORY
 
 
 def start_cluster() -> tuple[VirtualCluster, int]:

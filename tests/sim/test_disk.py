@@ -5,9 +5,9 @@ from collections import Counter
 import pytest
 
 from raftpi.errors import DirectoryRefused, NoSpace, StorageFailure
-from raftpi.sim.disk import PAGE_BYTES, SECTOR_BYTES, PowerCut, Tearing, VirtualDisk
-from raftpi.sim.virtual_time import SeededRandom
 from raftpi.storage.disk import Disk
+from raftpi.verification.sim.disk import PAGE_BYTES, SECTOR_BYTES, PowerCut, Tearing, VirtualDisk
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 OLD, NEW = b"o" * SECTOR_BYTES, b"n" * SECTOR_BYTES
 USUAL_TEARING = (Tearing.SECTORS, Tearing.PAGES)

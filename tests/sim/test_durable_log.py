@@ -2,14 +2,14 @@
 
 import pytest
 
-from raftpi.sim.disk import VirtualDisk
-from raftpi.sim.durable_log import DurableLog
-from raftpi.sim.node_driver import DIRECTORY, SimulatedNode
-from raftpi.sim.plan import draw
-from raftpi.sim.run import SimulationRun
-from raftpi.sim.trace import Trace
 from raftpi.storage.directory import DataDirectory
 from raftpi.storage.recovery import read_owner, recover_log
+from raftpi.verification.sim.disk import VirtualDisk
+from raftpi.verification.sim.durable_log import DurableLog
+from raftpi.verification.sim.node_driver import DIRECTORY, SimulatedNode
+from raftpi.verification.sim.plan import draw
+from raftpi.verification.sim.run import SimulationRun
+from raftpi.verification.sim.trace import Trace
 from tests.storage.script import batch, bootstrap_entry, command, open_store
 
 

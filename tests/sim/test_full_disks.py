@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from raftpi.sim.plan import SimulationPlan, draw
-from raftpi.sim.run import run_plan
+from raftpi.verification.sim.plan import SimulationPlan, draw
+from raftpi.verification.sim.run import run_plan
 
 SEEDS = range(1, 7)
 

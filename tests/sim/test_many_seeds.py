@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from raftpi.sim.run import RunReport, run_seeds
+from raftpi.verification.sim.run import RunReport, run_seeds
 from tests.mutants.hunt import SEED_COUNT
 
 # Seeds that have found a bug in the nodes or in the simulator:

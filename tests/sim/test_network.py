@@ -5,9 +5,9 @@ from collections import Counter
 from raftpi.node import PeerMessage
 from raftpi.raft.log import LogEntry
 from raftpi.raft.messages import AppendEntries, TimeoutNow
-from raftpi.sim.network import NetworkConditions, SimulatedNetwork
-from raftpi.sim.trace import Trace
-from raftpi.sim.virtual_time import EventScheduler, SeededRandom
+from raftpi.verification.sim.network import NetworkConditions, SimulatedNetwork
+from raftpi.verification.sim.trace import Trace
+from raftpi.verification.sim.virtual_time import EventScheduler, SeededRandom
 
 
 class Wire:

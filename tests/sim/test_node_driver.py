@@ -4,9 +4,9 @@ import pytest
 
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.node import CommandCommitted
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.disk import Tearing
-from raftpi.sim.virtual_time import SeededRandom, Violation
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.disk import Tearing
+from raftpi.verification.sim.virtual_time import SeededRandom, Violation
 
 
 def put(number: int) -> bytes:

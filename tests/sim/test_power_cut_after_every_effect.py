@@ -8,10 +8,10 @@ power; the power soon returns. No acknowledged write may be lost, and all nodes 
 
 import pytest
 
-from raftpi.linearizability import Operation, SearchResult, check
-from raftpi.sim.client import VirtualClient, Workload
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.linearizability import Operation, SearchResult, check
+from raftpi.verification.sim.client import VirtualClient, Workload
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 DURATION_US = 1_500_000
 BOARDS = (1, 2, 3)

@@ -17,10 +17,10 @@ from raftpi.raft.messages import (
 )
 from raftpi.raft.ready import HardState, Role
 from raftpi.raft.state import Limits
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.node_driver import CodeUnderTest
-from raftpi.sim.promises import find_broken_promise
-from raftpi.sim.virtual_time import Violation
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.node_driver import CodeUnderTest
+from raftpi.verification.sim.promises import find_broken_promise
+from raftpi.verification.sim.virtual_time import Violation
 from tests.sim.broken import (
     HASTY,
     UNSYNCED,

@@ -1,6 +1,6 @@
 """The simulator replaces disks only as long as the cluster can continue."""
 
-from raftpi.sim.cluster import QuorumSets, VirtualCluster
+from raftpi.verification.sim.cluster import QuorumSets, VirtualCluster
 
 
 def start_cluster(count: int) -> tuple[VirtualCluster, QuorumSets]:

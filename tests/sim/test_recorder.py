@@ -5,11 +5,11 @@ import json
 import pytest
 
 from raftpi.command import Put, Stamp, pack_command
-from raftpi.recording import Document, to_json
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.plan import PlanOverrides
-from raftpi.sim.recorder import Recorder
-from raftpi.sim.run import run_seed
+from raftpi.verification.recording import Document, to_json
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.plan import PlanOverrides
+from raftpi.verification.sim.recorder import Recorder
+from raftpi.verification.sim.run import run_seed
 from tests.recording_reader import final_state
 from tests.sim.broken import FALLEN
 

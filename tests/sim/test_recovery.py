@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftpi.sim.plan import command_for
-from raftpi.sim.run import run_seed, run_seeds
+from raftpi.verification.sim.plan import command_for
+from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.mutants.mutant import RECOVERY_RUNS
 
 QUICK_SEEDS = (3, 5)

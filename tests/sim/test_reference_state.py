@@ -22,9 +22,9 @@ from raftpi.coordination import (
 from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.log import EntryKind, LogEntry
-from raftpi.sim.coordination_checks import CoordinationChecks
-from raftpi.sim.reference_state import LeaseRecord, ReferenceState
-from raftpi.sim.virtual_time import SeededRandom
+from raftpi.verification.sim.coordination_checks import CoordinationChecks
+from raftpi.verification.sim.reference_state import LeaseRecord, ReferenceState
+from raftpi.verification.sim.virtual_time import SeededRandom
 
 COMMAND_COUNT = 300
 ELECTION_MAX_US = 300_000

@@ -10,7 +10,7 @@ from raftpi.coordination import (
 )
 from raftpi.node import CommandCommitted, QueryAnswered, RequestOutcome, RequestRejected
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
+from raftpi.verification.sim.cluster import VirtualCluster
 
 TTL_US = 1_500_000
 SLOW_SYNC_US = 60_000

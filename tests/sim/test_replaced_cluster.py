@@ -12,12 +12,12 @@ from raftpi.raft.configuration import Configuration
 from raftpi.raft.messages import Hello
 from raftpi.raft.state import ReplicaState
 from raftpi.recovery.new_cluster import found_cluster
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.disk import VirtualDisk
-from raftpi.sim.disk_queue import StorageDevice
-from raftpi.sim.node_driver import DIRECTORY, CodeUnderTest, SimulatedNode
-from raftpi.sim.trace import CommitHistory
-from raftpi.sim.virtual_time import DriftingClock
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.disk import VirtualDisk
+from raftpi.verification.sim.disk_queue import StorageDevice
+from raftpi.verification.sim.node_driver import DIRECTORY, CodeUnderTest, SimulatedNode
+from raftpi.verification.sim.trace import CommitHistory
+from raftpi.verification.sim.virtual_time import DriftingClock
 
 S = 1_000_000
 

@@ -8,10 +8,10 @@ import msgpack
 import pytest
 
 from raftpi.errors import UsageError
-from raftpi.sim.node_driver import CodeUnderTest
-from raftpi.sim.plan import KINDS, PlanOverrides, command_for
-from raftpi.sim.run import RunReport, run_seed, run_seeds, shrink
-from raftpi.sim.trace import Verbosity
+from raftpi.verification.sim.node_driver import CodeUnderTest
+from raftpi.verification.sim.plan import KINDS, PlanOverrides, command_for
+from raftpi.verification.sim.run import RunReport, run_seed, run_seeds, shrink
+from raftpi.verification.sim.trace import Verbosity
 from tests.mutants.mutant import COORDINATION_RUNS
 from tests.sim.broken import FALLEN, HASTY, UNSYNCED
 from tests.wheel.interpreters import find_interpreters
@@ -21,8 +21,8 @@ SEEDS = (3, 7, 10)
 SHORT = PlanOverrides(clients=2, faults_us=1_000_000)
 RUNS = [(seed, SHORT) for seed in SEEDS] + [(seed, COORDINATION_RUNS) for seed in (0, 8)]
 PROGRAM = (
-    "from raftpi.sim.plan import PlanOverrides\n"
-    "from raftpi.sim.run import run_seed\n"
+    "from raftpi.verification.sim.plan import PlanOverrides\n"
+    "from raftpi.verification.sim.run import run_seed\n"
     f"print(*[run_seed(*run).digest for run in {RUNS}])\n"
 )
 

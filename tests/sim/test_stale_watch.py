@@ -3,11 +3,11 @@
 from raftpi.client import key_value_calls, watch_calls
 from raftpi.client.caller import Steps
 from raftpi.client.watch_calls import WatchEvent, WatchState
-from raftpi.sim.client_machine import ClientMachine, VirtualCaller
-from raftpi.sim.client_network import TrafficObserver
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.virtual_time import DriftingClock, SeededRandom
 from raftpi.transport.client_protocol import Request, StateRequest
+from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
+from raftpi.verification.sim.client_network import TrafficObserver
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 
 
 def test_a_watch_that_is_cut_off_before_it_has_read_the_state_names_no_later_revision() -> None:

@@ -5,8 +5,8 @@ import pytest
 from raftpi.command import Get, Put, Stamp, pack_command, pack_query, unpack_listing
 from raftpi.node import CommandCommitted, QueryAnswered
 from raftpi.raft.ready import Role
-from raftpi.sim.cluster import VirtualCluster
-from raftpi.sim.virtual_time import DriftingClock
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import DriftingClock
 
 SEEDS = range(40)
 

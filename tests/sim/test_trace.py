@@ -2,7 +2,7 @@
 
 from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.raft.messages import AppendEntries, RequestVoteResponse
-from raftpi.sim.trace import Trace, Verbosity, format_message
+from raftpi.verification.sim.trace import Trace, Verbosity, format_message
 
 VOTE = RequestVoteResponse(sender=1, receiver=2, term=3, granted=True)
 

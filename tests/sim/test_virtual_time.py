@@ -2,7 +2,12 @@
 
 import pytest
 
-from raftpi.sim.virtual_time import DriftingClock, EventScheduler, SeededRandom, Violation
+from raftpi.verification.sim.virtual_time import (
+    DriftingClock,
+    EventScheduler,
+    SeededRandom,
+    Violation,
+)
 
 
 def test_actions_of_the_same_time_run_in_the_order_of_scheduling() -> None:

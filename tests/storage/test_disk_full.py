@@ -7,10 +7,10 @@ import pytest
 
 from raftpi.errors import NoSpace, StorageFailure
 from raftpi.raft.ready import Batch
-from raftpi.sim.disk import PowerCut, Tearing, VirtualDisk
-from raftpi.sim.virtual_time import SeededRandom
 from raftpi.storage.store import NodeStorage
 from raftpi.storage.wal_writer import RESERVED_SECTORS
+from raftpi.verification.sim.disk import PowerCut, Tearing, VirtualDisk
+from raftpi.verification.sim.virtual_time import SeededRandom
 from tests.storage.memory_disk import MemoryDisk
 from tests.storage.script import (
     NAME,

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.entry_codec import pack_payload
+from raftpi.formats.entry_codec import pack_payload
 from raftpi.raft.log import LogEntry
 from raftpi.storage.store import RecoveredState
 from tests.storage import format_1, format_reader, snapshot_script

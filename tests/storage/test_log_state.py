@@ -1,6 +1,6 @@
 """`LogState`, the state at the end of the log, and `LogRange`, the terms of its entries."""
 
-from raftpi.entry_codec import pack_configuration
+from raftpi.formats.entry_codec import pack_configuration
 from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.storage.wal_format import LoggedConfiguration, LoggedSnapshot
 from raftpi.storage.wal_writer import LogRange, LogState

@@ -9,7 +9,7 @@ from raftpi.daemon.loop import TRANSFER_TIMEOUTS
 from raftpi.daemon.main import DISK_CLOSE_TIMEOUT_S
 from raftpi.errors import RaftpiError
 from raftpi.raft.configuration import PROFILES
-from raftpi.systemd import PINGS_PER_INTERVAL
+from raftpi.system.systemd import PINGS_PER_INTERVAL
 from tests.systemd.unit_file import (
     BACKUP,
     BACKUP_TIMER,

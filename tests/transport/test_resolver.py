@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from raftpi.endpoint import name_in, with_address
+from raftpi.formats.endpoint import name_in, with_address
 from raftpi.transport.resolver import Resolver, look_up
 
 

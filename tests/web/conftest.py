@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 from starlette.testclient import TestClient
 
-from raftpi.systemd import Journal
+from raftpi.system.systemd import Journal
 from raftpi.web.access_control import AccessControl
 from raftpi.web.application import make_application
 from tests.web.fake_cluster import FakeCluster

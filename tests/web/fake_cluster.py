@@ -39,7 +39,7 @@ from raftpi.coordination import (
     unpack_extended_result,
 )
 from raftpi.errors import LeaseLost, ProtocolError, RaftpiError, Refused
-from raftpi.json_documents import NodeInfo
+from raftpi.formats.json_documents import NodeInfo
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.status import NodeStatus
 from raftpi.transport.client_protocol import WATCH_LOCKS

@@ -6,7 +6,7 @@ from pathlib import Path
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from raftpi.config.file import Config, check_text
-from raftpi.systemd import Journal
+from raftpi.system.systemd import Journal
 from raftpi.web.access_control import AccessControl
 from raftpi.web.tokens import add_token
 from tests.config.test_file import member

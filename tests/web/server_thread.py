@@ -6,7 +6,7 @@ import threading
 import uvicorn
 from starlette.types import ASGIApp
 
-from raftpi.endpoint import parse_listen
+from raftpi.formats.endpoint import parse_listen
 from raftpi.local_cluster.processes import is_free
 from raftpi.web.server import LimitedConnection, open_listener
 from tests.cluster.waiting import wait_until

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from raftpi.config.file import load_config
-from raftpi.systemd import Journal
+from raftpi.system.systemd import Journal
 from raftpi.transport.keys import make_key_pair, write_key
 from raftpi.web.server import BoardGateway, follow_files, open_gateway
 from tests.cluster.guarded import GuardedCluster

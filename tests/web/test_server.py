@@ -14,12 +14,12 @@ import uvicorn
 from starlette.types import Receive, Scope, Send
 
 from raftpi.config.file import load_config
-from raftpi.durable_file import replace_file
-from raftpi.endpoint import parse_listen
 from raftpi.errors import StorageFailure
+from raftpi.formats.endpoint import parse_listen
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.local_cluster.processes import is_free
-from raftpi.systemd import Journal
+from raftpi.system.durable_file import replace_file
+from raftpi.system.systemd import Journal
 from raftpi.web import server as server_module
 from raftpi.web.server import Server, follow_files, open_gateway, open_listener
 from tests.cluster.waiting import wait_until

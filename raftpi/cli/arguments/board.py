@@ -7,7 +7,7 @@ from raftpi.cli.parser import (
     add_printing,
     bare_command,
 )
-from raftpi.find_cluster import BOARD_CONFIG
+from raftpi.client.find_cluster import BOARD_CONFIG
 
 if TYPE_CHECKING:
     from raftpi.cli.parser import Commands

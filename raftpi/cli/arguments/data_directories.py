@@ -11,7 +11,7 @@ from raftpi.cli.parser import (
     seconds,
     whole,
 )
-from raftpi.find_cluster import BOARD_CONFIG
+from raftpi.client.find_cluster import BOARD_CONFIG
 
 if TYPE_CHECKING:
     from raftpi.cli.parser import Commands, Parser

@@ -190,10 +190,13 @@ def poll_nodes(client):
     from raftpi.client import Offline
 
     try:
-        from raftpi.status_led import describe, led_state
-    except ImportError:  # the board runs release 4adea4d
-        from raftpi.lamp import describe
-        from raftpi.lamp import lamp_for as led_state
+        from raftpi.health.status_led import describe, led_state
+    except ImportError:
+        try:  # the board runs version 0.1.0, which knows feature level 2
+            from raftpi.status_led import describe, led_state
+        except ImportError:  # or only level 1
+            from raftpi.lamp import describe
+            from raftpi.lamp import lamp_for as led_state
 
     poll = {}
     for one in client.survey():

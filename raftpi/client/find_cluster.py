@@ -1,0 +1,229 @@
+"""Find the cluster that a program on this machine works with, when it does not say which.
+
+`find_cluster` takes the nodes from the first source that exists: environment variables, the client
+key, the board's raftpi.toml, or ./raftpi-cluster. The `raftpi` command and `Client` use it. Imports
+are inside functions where only some callers need them.
+"""
+
+import os
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from raftpi.errors import UsageError
+from raftpi.formats.endpoint import connect_endpoint
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+T = TypeVar("T")
+
+BOARD_CONFIG = "/etc/raftpi/raftpi.toml"
+BOARD_KEY_NAME = "client.key"
+DEFAULT_RUNTIME = "/run/raftpi"
+CLIENT_SOCKET_NAME = "client.sock"
+DEFAULT_DIRECTORY = "raftpi-cluster"
+CLUSTER_FILE_NAME = "cluster.json"
+
+
+class NoCluster(UsageError):
+    """The directory contains no cluster.json, or one that cannot be read."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeEndpoint:
+    """A node and its client endpoint. If only the endpoint is known, `id` is 0 and `name` ""."""
+
+    id: int
+    name: str
+    client: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterEndpoints:
+    """The nodes to connect to, and the file of the client key ("" for none).
+
+    `complete` is true if these are all members, and false if the user named some endpoints.
+    `directory` is that of a cluster on this computer, else "".
+    """
+
+    nodes: tuple[NodeEndpoint, ...]
+    complete: bool
+    key: str = ""
+    directory: str = field(default="", compare=False)
+
+    @property
+    def endpoints(self) -> tuple[str, ...]:
+        """The client endpoints in ZeroMQ's form, like tcp://HOST:PORT."""
+        return tuple(node.client for node in self.nodes)
+
+
+def find_cluster(key: str = "") -> ClusterEndpoints:
+    """Return the cluster that the environment or the usual files name.
+
+    `key` is the file of the client key, by default that in RAFTPI_KEY. Raises UsageError if there
+    is no cluster, and KeyProblem.
+    """
+    key = key or os.environ.get("RAFTPI_KEY", "")
+    found = _find_nodes(key)
+    return replace(found, key=key) if key else found
+
+
+def _find_nodes(key: str) -> ClusterEndpoints:
+    if os.environ.get("RAFTPI_ENDPOINTS"):
+        return from_endpoints(os.environ["RAFTPI_ENDPOINTS"], "RAFTPI_ENDPOINTS")
+    if os.environ.get("RAFTPI_DIR"):
+        return from_directory(os.environ["RAFTPI_DIR"])
+    if key:
+        return from_key(key)
+    from pathlib import Path
+
+    if Path(BOARD_CONFIG).exists():
+        return from_config(BOARD_CONFIG)
+    if Path(DEFAULT_DIRECTORY, CLUSTER_FILE_NAME).exists():
+        return from_directory(DEFAULT_DIRECTORY)
+    raise UsageError(
+        'no cluster found: use --endpoints HOST:PORT,… (in Python: Client("HOST:PORT")), set '
+        "RAFTPI_ENDPOINTS, or start a cluster on this computer with: raftpi cluster start"
+    )
+
+
+def from_endpoints(text: str, source: str) -> ClusterEndpoints:
+    """Parse endpoints separated by commas or blanks; `source` is named in errors.
+
+    Raises UsageError.
+    """
+    nodes = tuple(
+        NodeEndpoint(id=0, name="", client=endpoint(item, source))
+        for item in text.replace(",", " ").split()
+    )
+    if not nodes:
+        raise UsageError(f"{source} contains no endpoint; write HOST:PORT, separated by commas")
+    return ClusterEndpoints(nodes=nodes, complete=False)
+
+
+def endpoint(text: str, source: str) -> str:
+    """Return the endpoint in ZeroMQ's form; `HOST:PORT` means `tcp://HOST:PORT`.
+
+    Raises UsageError.
+    """
+    try:
+        return connect_endpoint(text)
+    except ValueError as error:
+        raise UsageError(f"{source}: {error}; write an endpoint like 127.0.0.1:7201") from error
+
+
+def from_key(path: str) -> ClusterEndpoints:
+    """Return the nodes in the trusted.toml that belongs to a client key. Raises KeyProblem."""
+    from pathlib import Path
+
+    from raftpi.transport.keys import load_client_key
+
+    trusted = load_client_key(Path(path)).trust.nodes
+    nodes = tuple(NodeEndpoint(id=node.id, name=node.name, client=node.client) for node in trusted)
+    return ClusterEndpoints(nodes=nodes, complete=True, key=path)
+
+
+def from_directory(directory: str) -> ClusterEndpoints:
+    """Return the nodes of a cluster on this computer. Raises NoCluster."""
+    from pathlib import Path
+
+    def nodes_in(document: Any) -> tuple[NodeEndpoint, ...]:
+        return tuple(
+            NodeEndpoint(
+                id=int(node["id"]),
+                name=str(node["name"]),
+                client=connect_endpoint(node["client"]),
+            )
+            for node in document["nodes"]
+        )
+
+    nodes = read_cluster_file(Path(directory), nodes_in)
+    return ClusterEndpoints(nodes=nodes, complete=True, directory=str(directory))
+
+
+def read_cluster_file(directory: "Path", parse: Callable[[Any], T]) -> T:
+    """Return what `parse` makes of the document in cluster.json. Raises NoCluster."""
+    import json
+
+    path = directory / CLUSTER_FILE_NAME
+    try:
+        document = json.loads(path.read_text(encoding="utf-8"))
+        if document["nodes"]:
+            return parse(document)
+    except FileNotFoundError as error:
+        raise NoCluster(
+            f"there is no cluster in {directory} (no {CLUSTER_FILE_NAME}); "
+            f"make one with: raftpi cluster start --dir {directory}"
+        ) from error
+    except OSError as error:
+        raise NoCluster(f"cannot read {path}: {error.strerror}") from error
+    except (
+        ValueError,
+        TypeError,
+        KeyError,
+        AttributeError,
+        OverflowError,
+        RecursionError,
+    ) as error:
+        raise NoCluster(f"{path} is not a valid {CLUSTER_FILE_NAME}: {error}") from error
+    raise NoCluster(f"{path} names no nodes")
+
+
+def from_config(path: str, *, has_key: bool = False) -> ClusterEndpoints:
+    """Return the members in a raftpi.toml, and the client key of the board. Raises UsageError.
+
+    With `has_key` the caller has another key, and the board's is not looked for. The board's own
+    node is reached through its Unix socket, if the user may open it.
+    """
+    import tomllib
+    from pathlib import Path
+
+    try:
+        document = tomllib.loads(Path(path).read_text(encoding="utf-8"))
+    except OSError as error:
+        raise UsageError(f"cannot read {path}: {error.strerror}") from error
+    except (ValueError, RecursionError) as error:
+        raise UsageError(f"{path} is not valid TOML: {error}") from error
+    members = document.get("member")
+    if not isinstance(members, list) or not members:
+        raise UsageError(f"{path} has no [[member]] tables, so it names no endpoints")
+    node = _section(document, "node")
+    socket = Path(str(node.get("runtime", DEFAULT_RUNTIME)), CLIENT_SOCKET_NAME)
+    has_socket = "\0" not in str(socket) and os.access(socket, os.R_OK | os.W_OK)
+    nodes = []
+    for number, member in enumerate(members, start=1):
+        client = member.get("client") if isinstance(member, dict) else None
+        if not isinstance(client, str):
+            raise UsageError(f'{path}: [[member]] number {number} has no client = "tcp://…"')
+        node_id, name = member.get("id"), member.get("name")
+        if has_socket and node_id == node.get("id"):
+            client = f"ipc://{socket}"
+        nodes.append(
+            NodeEndpoint(
+                id=node_id if isinstance(node_id, int) else 0,
+                name=name if isinstance(name, str) else "",
+                client=endpoint(client, path),
+            )
+        )
+    needs_key = bool(_section(document, "security").get("keys")) and not has_key
+    key = _board_key(Path(path)) if needs_key else ""
+    return ClusterEndpoints(nodes=tuple(nodes), complete=True, key=key)
+
+
+def _board_key(config: "Path") -> str:
+    """Return the client key beside the configuration. Raises UsageError if it cannot be read."""
+    path = config.parent / BOARD_KEY_NAME
+    if os.access(path, os.R_OK):
+        return str(path)
+    if not path.exists():
+        raise UsageError(f"this cluster needs a key: use --key FILE ({path} does not exist)")
+    raise UsageError(
+        f"no permission to read {path}: join the group raftpi with `sudo usermod -aG raftpi $USER` "
+        "and log in again, or use sudo"
+    )
+
+
+def _section(document: dict[str, Any], name: str) -> dict[str, Any]:
+    section = document.get(name, {})
+    return section if isinstance(section, dict) else {}

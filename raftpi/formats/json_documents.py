@@ -1,0 +1,471 @@
+"""Builds the JSON that the command line, the HTTP gateway and the dashboard share.
+
+`status_document` is one node's full status, as in `raftpi status --json` and `/client/status`.
+`cluster_document` is the state of all nodes for the dashboard. `entry_document` is a stored entry,
+`change_document` a change of one, and `lock_document` a lock. `parse_transaction` reads the JSON of
+a transaction. Users' programs read and write these documents, so names and values must stay as they
+are.
+"""
+
+import binascii
+import math
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import asdict
+from typing import NamedTuple, TypeVar
+
+from raftpi.command import Delete, Put
+from raftpi.coordination import (
+    DeletePrefix,
+    KeyChange,
+    LockIsHeld,
+    LockState,
+    RevisionIs,
+    Transaction,
+    TransactionCondition,
+    TransactionOperation,
+    ValueIs,
+)
+from raftpi.errors import UsageError
+from raftpi.health.status_led import (
+    HUNG_AFTER_US,
+    IDENTIFY,
+    LEADER,
+    MEMBER_SILENT,
+    NEEDS_PERSON,
+    LedState,
+    describe,
+    led_state,
+    meaning,
+)
+from raftpi.status import NodeStatus, WearSpan, WearStatus
+
+T = TypeVar("T")
+Document = dict[str, object]
+# Larger numbers cannot be revisions, nor ids of leases, which are revisions too.
+MAX_REVISION = 10**18 - 1
+# The longest time to live: a year.
+MAX_TTL_S = 31_536_000
+HOUR_US = 3_600_000_000
+DAY_US = 24 * HOUR_US
+SHORTEST_ESTIMATE_US = HOUR_US
+SPANS = ("since_start", "last_hour", "last_day")
+# How long a peer may be silent, for nodes that do not report their election timeout.
+HEARD_WITHIN_US = 1_000_000
+# The first release published these values of `lamp.meaning`; texts for users have other words.
+_PUBLISHED_MEANINGS = {
+    MEMBER_SILENT: "leader",
+    NEEDS_PERSON: "needs a person",
+    IDENTIFY: "this board here",
+}
+
+
+class NodeView(NamedTuple):
+    """A node's last status, None before the first one, and how long ago it was received."""
+
+    status: NodeStatus | None
+    age_us: int
+    connected: bool
+
+    @property
+    def is_online(self) -> bool:
+        return self.status is not None and self.connected and self.age_us <= HUNG_AFTER_US
+
+    @property
+    def led(self) -> LedState:
+        return led_state(self.status, age_us=self.age_us, connected=self.connected)
+
+
+class NodeInfo(NamedTuple):
+    """A node's name and the URL of its dashboard, or "", from the configuration."""
+
+    name: str
+    url: str
+
+
+def status_document(
+    status: NodeStatus, *, highest_index: int, leader: NodeStatus | None
+) -> Document:
+    """Return a node's status, its lag behind `highest_index` and the colour of its LED."""
+    values = asdict(status)
+    led = led_state(status, age_us=0, connected=True)
+    return {
+        **values,
+        "cluster_id": _hex(status.cluster_id),
+        "replica_id": _hex(status.replica_id),
+        "peers": [{**peer, "replica_id": _hex(peer["replica_id"])} for peer in values["peers"]],
+        "wear": wear_document(status.wear),
+        "online": True,
+        "leader": status.leader or None,
+        "voted_for": status.voted_for or None,
+        "lag": highest_index - status.last_index,
+        "peer_delay_us": delay_us(status.id, leader),
+        # Programs find the leader by "blue". `silent` says why its LED has gaps.
+        "lamp": describe(LEADER if led == MEMBER_SILENT else led),
+    }
+
+
+def silent_document(node_id: int | None, name: str) -> Document:
+    """Return the document of a member that does not answer."""
+    return {
+        "id": node_id,
+        "name": name,
+        "online": False,
+        "role": "offline",
+        "term": None,
+        "leader": None,
+        "last_index": None,
+        "commit_index": None,
+        "applied_index": None,
+        "lag": None,
+        "peer_delay_us": None,
+        "lamp": describe(led_state(None, age_us=0, connected=False)),
+    }
+
+
+def wear_document(wear: WearStatus) -> Document:
+    """Return the bytes written to disk, their rates and the expected life; null if unknown."""
+    life_years = wear.life_years()
+    return {
+        **{name: _span_document(getattr(wear, name)) for name in SPANS},
+        "endurance_bytes": wear.endurance_bytes or None,
+        "life_years": None if life_years is None else round(life_years, 2),
+    }
+
+
+def estimated_bytes(span: WearSpan, duration_us: int) -> int | None:
+    """Return how much is written in this duration, as people are shown it.
+
+    None if the span is too short: a start writes much more than normal work.
+    """
+    return span.page_bytes_in(duration_us) if span.over_us >= SHORTEST_ESTIMATE_US else None
+
+
+def cluster_document(
+    views: Mapping[int, NodeView], infos: Mapping[int, NodeInfo], *, home: int, at_ms: int
+) -> Document:
+    """Return the state of the whole cluster, as seen by the gateway of the node `home`.
+
+    `at_ms` is the time on the gateway's monotonic clock.
+    """
+    statuses = [view.status for view in views.values() if view.status is not None]
+    online = [s.status for s in views.values() if s.status is not None and s.is_online]
+    leader = leader_of(views)
+    highest_index = max((status.last_index for status in statuses), default=0)
+    here = views[home].status if home in views else None
+    # The node that is in contact with the most voters knows best how many are alive.
+    best_connected = max(online, key=lambda status: status.alive_count, default=None)
+    voter_count = best_connected.voter_count if best_connected else len(infos)
+    alive_count = best_connected.alive_count if best_connected else 0
+    # Without a leader, each node reports the members that it does not hear.
+    observer = leader or best_connected
+    return {
+        "at_ms": at_ms,
+        "home": home,
+        "chaos": here is not None and here.chaos,
+        "version": here.version if here else "",
+        "level": max((status.level for status in statuses), default=1),
+        "leader": leader.id if leader else None,
+        "term": max((status.term for status in online or statuses), default=0),
+        "quorum": {
+            "alive": alive_count,
+            "voters": voter_count,
+            "needed": voter_count // 2 + 1,
+            "has": alive_count * 2 > voter_count,
+            "spare": leader.spare_count if leader and leader.spare_count >= 0 else None,
+        },
+        "silent": list(observer.silent) if observer else [],
+        "silent_ms": observer.silent_us // 1000 if observer else 0,
+        "commit_index": max((status.commit_index for status in statuses), default=0),
+        "nodes": [
+            _node(node_id, views[node_id], info, highest_index)
+            for node_id, info in sorted(infos.items())
+        ],
+    }
+
+
+def all_statuses(
+    views: Mapping[int, NodeView], infos: Mapping[int, NodeInfo], *, home: int
+) -> Document:
+    """Return the status of `home` and, in `nodes`, the same as `raftpi status --json`."""
+    online = {i: s.status for i, s in views.items() if s.status is not None and s.is_online}
+    highest_index = max((status.last_index for status in online.values()), default=0)
+    leader = newest_leader(online.values())
+    nodes = {
+        node_id: status_document(online[node_id], highest_index=highest_index, leader=leader)
+        if node_id in online
+        else silent_document(node_id, info.name)
+        for node_id, info in sorted(infos.items())
+    }
+    return {**nodes[home], "nodes": list(nodes.values())}
+
+
+def entry_document(key: bytes, value: bytes, revision: int) -> Document:
+    """Return a key with its value and its revision, the log index of the last write."""
+    return {**json_text("key", key), **json_text("value", value), "revision": revision}
+
+
+def change_document(change: KeyChange) -> Document:
+    """Return a change of a key: its entry, or for a deleted one `deleted`, and perhaps `expired`.
+
+    `expired` means that the key was deleted because its time to live was over.
+    """
+    if change.value is not None:
+        return entry_document(change.key, change.value, change.revision)
+    document = json_text("key", change.key) | {"revision": change.revision, "deleted": True}
+    return document | ({"expired": True} if change.is_expired else {})
+
+
+def lock_document(lock: LockState) -> Document:
+    """Return a lock. `token`, `lease`, `request` and `value` are null while nobody holds it."""
+    is_held = lock.token > 0
+    return {
+        **json_text("name", lock.name),
+        "revision": lock.revision,
+        "token": lock.token or None,
+        "lease": lock.lease if is_held else None,
+        "request": lock.request if is_held else None,
+        **(json_text("value", lock.value) if is_held else {"value": None}),
+        "waiting": lock.waiting_count,
+    }
+
+
+def json_text(name: str, data: bytes) -> Document:
+    """Return {name: text}, or {name: null, name_base64: …} for bytes that are not UTF-8."""
+    try:
+        return {name: data.decode("utf-8")}
+    except UnicodeDecodeError:
+        import base64
+
+        return {name: None, f"{name}_base64": base64.b64encode(data).decode("ascii")}
+
+
+def parse_transaction(document: Mapping[str, object]) -> Transaction:
+    """Return the transaction in a JSON object. Raises UsageError, which names the wrong part.
+
+    docs/API.md, section "Transactions", describes the object.
+    """
+    check_fields(document, "conditions", "operations", "lease", "ttl_s")
+    return Transaction(
+        conditions=tuple(_parts(document, "conditions", _condition)),
+        operations=tuple(_parts(document, "operations", _operation)),
+        lease=parse_lease(document) if "lease" in document else 0,
+        ttl_ms=parse_ttl_ms(document["ttl_s"]) if "ttl_s" in document else 0,
+    )
+
+
+def parse_lease(document: Mapping[str, object]) -> int:
+    """Return the id in the field `lease`. Raises UsageError if it cannot be that of a lease."""
+    lease = _number(document, "lease")
+    if not lease:
+        raise UsageError("lease must be the id of a lease, not 0")
+    return lease
+
+
+def _parts(
+    document: Mapping[str, object], name: str, parse: Callable[[Mapping[str, object]], T]
+) -> Iterable[T]:
+    parts = document.get(name, [])
+    if not isinstance(parts, list):
+        raise UsageError(f"{name} must be a list")
+    for at, part in enumerate(parts):
+        try:
+            yield parse(part if isinstance(part, dict) else {})
+        except UsageError as error:
+            raise UsageError(f"{name}[{at}]: {error}") from error
+
+
+def _condition(part: Mapping[str, object]) -> TransactionCondition:
+    if "lock" in part or "lock_base64" in part:
+        check_fields(part, "lock", "lock_base64", "token")
+        return LockIsHeld(name=parse_data(part, "lock"), token=_number(part, "token"))
+    check_fields(part, "key", "key_base64", "value", "value_base64", "revision")
+    key = parse_data(part, "key")
+    if "revision" in part:
+        check_fields(part, "key", "key_base64", "revision")
+        return RevisionIs(key=key, revision=_number(part, "revision"))
+    is_absent = part.get("value", "") is None and "value_base64" not in part
+    return ValueIs(key=key, value=None if is_absent else parse_data(part, "value"))
+
+
+def _operation(part: Mapping[str, object]) -> TransactionOperation:
+    op = part.get("op")
+    if op == "set":
+        check_fields(part, "op", "key", "key_base64", "value", "value_base64")
+        return Put(key=parse_data(part, "key"), value=parse_data(part, "value"))
+    if op != "del":
+        raise UsageError("op must be set or del")
+    if "prefix" in part or "prefix_base64" in part:
+        check_fields(part, "op", "prefix", "prefix_base64")
+        return DeletePrefix(prefix=parse_data(part, "prefix"))
+    check_fields(part, "op", "key", "key_base64")
+    return Delete(key=parse_data(part, "key"))
+
+
+def _number(document: Mapping[str, object], name: str) -> int:
+    number = document.get(name)
+    if type(number) is not int or not 0 <= number <= MAX_REVISION:
+        raise UsageError(f"{name} must be a whole number from 0 to {MAX_REVISION}")
+    return number
+
+
+def check_fields(document: Mapping[str, object], *names: str) -> None:
+    """Raise UsageError if the document has a field with another name."""
+    for name in document:
+        if name not in names:
+            fields = [one for one in names if not one.endswith("_base64")]
+            raise UsageError(f"{name!r} does not belong here; there are {', '.join(fields)}")
+
+
+def parse_data(document: Mapping[str, object], name: str) -> bytes:
+    """Return the bytes of the field `name`, which is text, or of `name`_base64.
+
+    Raises UsageError if the document does not have exactly one of them.
+    """
+    given = [document[one] for one in (name, f"{name}_base64") if one in document]
+    if len(given) != 1 or not isinstance(given[0], str):
+        raise UsageError(f"the command needs {name} as text, or {name}_base64")
+    try:
+        if name in document:
+            return given[0].encode()
+        return binascii.a2b_base64(given[0], strict_mode=True)
+    except ValueError as error:  # a lone surrogate, or not base64
+        raise UsageError(f"{name}: {error}") from error
+
+
+_UNITS_S = {"ms": 0.001, "s": 1, "": 1, "min": 60, "m": 60, "h": 3600}
+
+
+def parse_duration_s(text: str) -> float:
+    """Return the seconds of a duration such as `30s`, `500ms` or `2m`. Raises UsageError.
+
+    A number without a unit means seconds.
+    """
+    found = re.fullmatch(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?(ms|s|min|m|h|)", text, re.ASCII)
+    if found is None:
+        raise UsageError(f"{text!r} is no duration; write one like 30s, 500ms or 2m")
+    return float(found[1]) * _UNITS_S[found[2]]
+
+
+def parse_ttl_ms(ttl_s: object) -> int:
+    """Return a time to live in milliseconds. Raises UsageError if it is no number of seconds."""
+    if type(ttl_s) not in (int, float) or not 0 < ttl_s <= MAX_TTL_S:  # type: ignore[operator]
+        raise UsageError(f"the time to live must be a number of seconds above 0, not {ttl_s!r}")
+    return math.ceil(ttl_s * 1000)  # type: ignore[operator]
+
+
+def empty_status(node_id: int, name: str) -> NodeStatus:
+    """Return an empty status, for a node that has not published any yet."""
+    return NodeStatus(
+        id=node_id,
+        name=name,
+        cluster_id=0,
+        replica_id=0,
+        condition="",
+        role="",
+        term=0,
+        leader=0,
+        voted_for=0,
+        last_index=0,
+        commit_index=0,
+        applied_index=0,
+        durable_index=0,
+    )
+
+
+def newest_leader(statuses: Iterable[NodeStatus]) -> NodeStatus | None:
+    """Return the leader with the newest term, or None. An old leader may not know of it yet."""
+    leaders = [status for status in statuses if status.role == "leader"]
+    return max(leaders, key=lambda status: status.term, default=None)
+
+
+def leader_of(views: Mapping[int, NodeView]) -> NodeStatus | None:
+    """Return the status of the current leader, or None if no online node leads."""
+    return newest_leader(s.status for s in views.values() if s.status is not None and s.is_online)
+
+
+def delay_us(node_id: int, leader: NodeStatus | None) -> int | None:
+    """Return the round-trip time from the leader to this node, or None if it is not known."""
+    for peer in leader.peers if leader else ():
+        if peer.id == node_id and peer.delay_us >= 0:
+            return peer.delay_us
+    return None
+
+
+def _span_document(span: WearSpan) -> Document:
+    return {
+        **span._asdict(),
+        "kernel_bytes": None if span.kernel_bytes < 0 else span.kernel_bytes,
+        "page_bytes_per_hour": span.page_bytes_in(HOUR_US),
+        "page_bytes_per_day": span.page_bytes_in(DAY_US),
+        "syncs_per_hour": span.sync_count * HOUR_US // span.over_us if span.over_us else None,
+        "page_bytes_per_acknowledged_byte": _ratio(span.page_bytes, span.acknowledged_bytes),
+        "syncs_per_batch": _ratio(span.sync_count, span.batch_count),
+    }
+
+
+def _ratio(part: int, whole: int) -> float | None:
+    return round(part / whole, 3) if whole else None
+
+
+def _hex(number: int) -> str:
+    """Return an id as text, because many JSON parsers round integers above 2**53."""
+    return f"{number:016x}"
+
+
+def _node(node_id: int, view: NodeView, info: NodeInfo, highest_index: int) -> Document:
+    led, status = view.led, view.status or empty_status(node_id, info.name)
+    return {
+        "id": node_id,
+        "name": info.name,
+        "url": info.url,
+        "online": view.is_online,
+        "lamp": {
+            "color": led.color.value,
+            "pattern": led.pattern.value,
+            "meaning": _PUBLISHED_MEANINGS.get(led) or meaning(led),
+        },
+        "condition": status.condition,
+        "role": status.role if view.is_online else "offline",
+        "term": status.term,
+        "leader": status.leader or None,
+        "voted_for": status.voted_for or None,
+        "standing": status.standing,
+        "last_index": status.last_index,
+        "commit_index": status.commit_index,
+        "applied_index": status.applied_index,
+        "durable_index": status.durable_index,
+        "highest_index": highest_index,
+        "lag_count": status.lag_count,
+        "needs_person": status.needs_person,
+        "mischief": status.mischief,
+        "uptime_ms": status.uptime_us // 1000,
+        "version": status.version,
+        "heard": _heard(status, view.age_us) if view.is_online else [],
+        "sync": {
+            name: getattr(status.sync, name)
+            for name in ("p50_us", "p99_us", "max_us", "pending_us", "count")
+        },
+        "commit": {name: getattr(status.commit, name) for name in ("p50_us", "p99_us", "count")},
+        "wear": {
+            "day_bytes": status.wear.last_day.page_bytes,
+            "bytes_per_day": estimated_bytes(status.wear.last_day, DAY_US),
+            "life_years": status.wear.life_years(),
+            "since_start_bytes": status.wear.since_start.page_bytes,
+        },
+        "pre_vote_count": status.pre_vote_count,
+    }
+
+
+def _heard(status: NodeStatus, age_us: int) -> list[Document]:
+    limit_us = status.election_max_us or HEARD_WITHIN_US
+    return [
+        {
+            "id": peer.id,
+            "ms_ago": None if peer.heard_us_ago < 0 else (peer.heard_us_ago + age_us) // 1000,
+            "lately": 0 <= peer.heard_us_ago <= limit_us,
+            "match_index": None if peer.match_index < 0 else peer.match_index,
+            "delay_us": None if peer.delay_us < 0 else peer.delay_us,
+        }
+        for peer in sorted(status.peers, key=lambda peer: peer.id)
+    ]

@@ -1,0 +1,288 @@
+"""Turns the requests of clients into calls of the node, and its outcomes into replies.
+
+Commands, queries, watches and renewals go to the node, which returns their outcomes later. Most
+other requests are answered at once. A connection's `CallerRole` decides which requests it may make.
+The daemon and the simulator both run this. The daemon adds requests about its process.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol
+
+from raftpi.coordination import StateRead, Watch
+from raftpi.errors import ProtocolError
+from raftpi.node import (
+    CommandCommitted,
+    MembershipChangeStarted,
+    Node,
+    NotLeader,
+    OutcomeUnknown,
+    QueryAnswered,
+    RequestOutcome,
+    TransferStarted,
+)
+from raftpi.node import RequestRejected as NodeRejected
+from raftpi.node.members import MemberChange
+from raftpi.node.status import condition_of
+from raftpi.raft import roles
+from raftpi.status import NodeStatus, pack_status
+from raftpi.transport.client_protocol import (
+    COMMAND_CODE,
+    WATCH_KEYS,
+    WATCH_LASTING_KEYS,
+    WATCH_LOCKS,
+    CallerRole,
+    CommandRequest,
+    DiscoverReply,
+    DiscoverRequest,
+    EndPauseRequest,
+    EntriesRequest,
+    MembershipRequest,
+    NotLeaderReply,
+    QueryRequest,
+    RejectedReply,
+    RenewRequest,
+    Reply,
+    Request,
+    StateRequest,
+    StatusRequest,
+    SuccessReply,
+    TransferRequest,
+    UnknownOutcomeReply,
+    UpgradeRequest,
+    WatchRequest,
+    pack_reply,
+    pack_success_reply,
+    unpack_frequent_requests,
+    unpack_request,
+)
+
+# The longest time that a watch waits. Clients then ask again, so those that are gone are forgotten.
+MAX_WATCH_US = 60_000_000
+# No key or lock may have a longer name, whatever the cluster's settings are.
+NAME_BYTES = 64 * 1024
+
+# A client's identity on the socket that received its request, and a frame for it.
+PackedReply = tuple[bytes, bytes]
+
+
+class ReplySocket(Protocol):
+    """A socket that has received requests."""
+
+    def send(self, replies: Sequence[PackedReply], /) -> object:
+        """Send replies, without waiting."""
+
+
+# Where a reply goes: the socket that received the request, the client's identity there, and the id
+# of the request.
+Caller = tuple[ReplySocket, bytes, int]
+
+
+class RequestHandler:
+    """Receives requests, and returns the frames of the replies."""
+
+    def __init__(
+        self,
+        node: Node,
+        status: Callable[[int], NodeStatus],
+        members: Callable[[], tuple[tuple[int, str, str, str], ...]],
+    ) -> None:
+        """`status(now_us)` returns the status of this node, `members()` see `DiscoverReply`."""
+        self._node = node
+        self._status = status
+        self._members = members
+        self.malformed_count = 0
+        self._replies: defaultdict[ReplySocket, list[PackedReply]] = defaultdict(list)
+
+    def receive(
+        self,
+        client_socket: ReplySocket,
+        frames: Sequence[tuple[bytes, bytes, CallerRole]],
+        now_us: int,
+    ) -> None:
+        """Handle frames that this socket has received. Count and drop malformed ones."""
+        commands: list[tuple[object, bytes]] = []
+        queries: list[tuple[object, bytes]] = []
+        all_parsed = unpack_frequent_requests([frame[1] for frame in frames])
+        for (identity, data, role), parsed in zip(frames, all_parsed, strict=True):
+            if parsed is not None:
+                code, request_id, body = parsed
+                messages = commands if code == COMMAND_CODE else queries
+                messages.append(((client_socket, identity, request_id), body))
+            else:
+                self._receive_other((client_socket, identity), data, role, now_us)
+        if commands:
+            self._node.submit(commands, now_us)
+        if queries:
+            self._node.ask(queries, now_us)
+
+    def _receive_other(
+        self, connection: tuple[ReplySocket, bytes], data: bytes, role: CallerRole, now_us: int
+    ) -> None:
+        try:
+            request = unpack_request(data)
+        except ProtocolError:
+            self.malformed_count += 1
+            return
+        caller = (*connection, request.request_id)
+        if isinstance(request, CommandRequest):
+            self._node.submit([(caller, request.command)], now_us)
+        elif isinstance(request, QueryRequest):
+            self._node.ask([(caller, request.query)], now_us)
+        elif isinstance(request, WatchRequest | StateRequest):
+            self._watch(caller, request, now_us)
+        elif isinstance(request, RenewRequest):
+            self._node.renew(caller, request.lease, now_us)
+        elif isinstance(request, UpgradeRequest):
+            if self._is_admin(caller, role, "raising the feature level"):
+                self._node.raise_level(caller, now_us)
+        elif isinstance(request, EndPauseRequest):
+            if self._is_admin(caller, role, "ending the pause of locks"):
+                self._node.end_lock_pause(caller, now_us)
+        elif isinstance(request, TransferRequest):
+            if self._is_admin(caller, role, "transferring leadership"):
+                self._node.transfer(caller, request.target, now_us)
+        elif isinstance(request, MembershipRequest):
+            if self._is_admin(caller, role, "changing members"):
+                change = MemberChange(
+                    verb=request.verb, node_id=request.node_id, force=request.force
+                )
+                self._node.change_members(caller, change, now_us)
+        elif isinstance(request, EntriesRequest):
+            # The log also contains values that were overwritten or deleted since.
+            if self._is_admin(caller, role, "reading the log"):
+                self._reply(caller, self._entries(request))
+        else:
+            self._answer_at_once(caller, request, role, now_us)
+
+    def _watch(self, caller: Caller, request: WatchRequest | StateRequest, now_us: int) -> None:
+        """Pass a watch or a read of the state on to the node, if it is valid."""
+        reason = ""
+        if request.kind not in (WATCH_KEYS, WATCH_LOCKS, WATCH_LASTING_KEYS):
+            reason = f"this node can watch keys and locks, but not kind {request.kind}"
+        elif len(request.prefix) > NAME_BYTES:
+            reason = f"no name has more than {NAME_BYTES} bytes, but the prefix has"
+        if reason:
+            self._reply(caller, RejectedReply(request_id=request.request_id, reason=reason))
+            return
+        is_lock, prefix, exact = request.kind == WATCH_LOCKS, request.prefix, request.exact
+        is_lasting = request.kind == WATCH_LASTING_KEYS
+        if isinstance(request, WatchRequest):
+            watch = Watch(
+                locks=is_lock,
+                prefix=prefix,
+                exact=exact,
+                after=request.after,
+                lease=request.lease,
+                lasting=is_lasting,
+            )
+            wait_us = min(request.wait_ms * 1000, MAX_WATCH_US)
+            self._node.watch(caller, watch, wait_us, now_us)
+        else:
+            read = StateRead(
+                locks=is_lock,
+                prefix=prefix,
+                exact=exact,
+                after_name=request.after_name,
+                revision=request.revision,
+                lasting=is_lasting,
+            )
+            self._node.read_state(caller, read, now_us)
+
+    def take_replies(
+        self, outcomes: Sequence[RequestOutcome]
+    ) -> dict[ReplySocket, list[PackedReply]]:
+        """Return the frames to send, by socket.
+
+        They belong to these outcomes and to requests that were answered at once.
+        """
+        if not (outcomes or self._replies):
+            return self._replies
+        replies, self._replies = self._replies, defaultdict(list)
+        for outcome in outcomes:
+            caller: Any = outcome.request
+            client_socket, identity, request_id = caller
+            if isinstance(outcome, CommandCommitted):
+                frame = pack_success_reply(
+                    request_id, outcome.result, outcome.index, outcome.acks, outcome.voter_count
+                )
+            elif isinstance(outcome, QueryAnswered):
+                frame = pack_success_reply(request_id, outcome.body, outcome.index, 0, 0)
+            else:
+                frame = pack_reply(_reply_of(request_id, outcome))
+            replies[client_socket].append((identity, frame))
+        return replies
+
+    def _reply(self, caller: Caller, reply: Reply) -> None:
+        client_socket, identity, _ = caller
+        self._replies[client_socket].append((identity, pack_reply(reply)))
+
+    def _is_admin(self, caller: Caller, role: CallerRole, what: str) -> bool:
+        """Return True if the caller has an administrator's role. Reject the request otherwise."""
+        if role is not CallerRole.ORDINARY:
+            return True
+        reason = f"{what} needs an admin key; this key has the role ordinary"
+        self._reply(caller, RejectedReply(request_id=caller[2], reason=reason))
+        return False
+
+    def _answer_at_once(
+        self, caller: Caller, request: Request, role: CallerRole, now_us: int
+    ) -> None:
+        if isinstance(request, DiscoverRequest):
+            self._reply(caller, self._discover(caller[2], now_us))
+        elif isinstance(request, StatusRequest):
+            self._reply(caller, success_reply(request, pack_status(self._status(now_us))))
+
+    def _discover(self, request_id: int, now_us: int) -> DiscoverReply:
+        # Not from the status, which takes long to make: clients ask often while there is no leader.
+        node, configuration = self._node, self._node.configuration
+        return DiscoverReply(
+            request_id=request_id,
+            node_id=node.node_id,
+            leader=node.node_id_of(roles.expected_leader(node.raft.state)),
+            commit_index=node.raft.state.commit_index,
+            members=self._members(),
+            alive_count=node.liveness.alive_count(configuration, now_us) if configuration else 1,
+            voter_count=len(configuration.voters()) if configuration else 0,
+            condition=condition_of(node).value,
+        )
+
+    def _entries(self, request: EntriesRequest) -> Reply:
+        # Imported only when needed, which is rare, to save memory.
+        from raftpi.formats.entry_codec import pack_payload
+        from raftpi.node.client_requests import held_entries
+        from raftpi.transport.client_protocol import HeldLog, pack_held_log
+
+        configuration = self._node.configuration
+        log = self._node.raft.state.log
+        held = HeldLog(
+            cluster_id=configuration.cluster_id if configuration is not None else 0,
+            first_index=log.first_index,
+            last_index=log.last_index,
+            entries=tuple(
+                (entry.index, entry.term, pack_payload(entry))
+                for entry in held_entries(log, request.first, request.last)
+            ),
+        )
+        return success_reply(request, pack_held_log(held))
+
+
+def success_reply(request: Request, body: bytes = b"") -> SuccessReply:
+    return SuccessReply(request_id=request.request_id, body=body, index=0, acks=0, voter_count=0)
+
+
+def _reply_of(request_id: int, outcome: RequestOutcome) -> Reply:
+    if isinstance(outcome, NotLeader):
+        return NotLeaderReply(
+            request_id=request_id,
+            leader=outcome.leader,
+            reason=outcome.reason,
+            alive_count=outcome.alive_count,
+            voter_count=outcome.voter_count,
+        )
+    if isinstance(outcome, NodeRejected):
+        return RejectedReply(request_id=request_id, reason=outcome.reason)
+    if isinstance(outcome, OutcomeUnknown):
+        return UnknownOutcomeReply(request_id=request_id, leader=outcome.leader)
+    assert isinstance(outcome, (TransferStarted, MembershipChangeStarted))
+    return SuccessReply(request_id=request_id, body=b"", index=0, acks=0, voter_count=0)

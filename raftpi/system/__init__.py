@@ -1,0 +1,1 @@
+"""What wraps the operating system: its clock, durable files, and systemd."""

@@ -1,0 +1,1 @@
+"""The tools that check raftpi: simulator, search, history checker, and their recordings."""

@@ -1,0 +1,122 @@
+"""What can happen to a replica besides messages: its possible actions in each state.
+
+An intervention happens only as often as the scenario allows: a client's request, or a failure.
+Automatic actions, such as the end of a write, can always happen.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from raftpi.raft.events import DiskCapacity
+from raftpi.raft.ready import Role
+from raftpi.raft.state import ReplicaState
+from raftpi.verification.search import first_release
+from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules
+
+# A write ends, a received snapshot is installed, a disk has free space or is fast again, and time
+# passes. Only leaders of release 4adea4d do the last two.
+AUTOMATIC = (
+    "written",
+    "install",
+    "space",
+    "fast",
+    "later",
+    "leave joint configuration",
+    "vote ahead",
+)
+
+INTERVENTIONS = (
+    "restart",
+    "lose last write",
+    "full",
+    "slow",
+    "snapshot",
+    "read",
+    "propose",
+    "election timeout",
+    "heartbeat",
+    "no quorum",
+    "connection lost",
+    "message dropped",
+    "transfer",
+    "transfer timeout",
+    "add",
+    "remove",
+    "replace",
+)
+
+
+def possible_actions(replica: Replica, ids: Sequence[int], rules: Rules) -> Iterator[Action]:
+    """Yield everything that can happen to a replica now. `ids` are all replicas of the scenario."""
+    state = replica.state
+    if replica.writing:
+        yield ("written",)
+    if replica.received:
+        yield ("install",)
+    for written_count in range(len(replica.writing) + 1):
+        yield ("restart", written_count)
+    if replica.before is not None:
+        yield ("lose last write",)
+    if state.log.configuration_index == 0:
+        return
+    if state.disk.capacity is DiskCapacity.ENOUGH:
+        yield ("full", DiskCapacity.VOTES.value)
+        yield ("full", DiskCapacity.NONE.value)
+    else:
+        yield ("space",)
+    if state.disk.writing_since_us is None:
+        yield ("slow",)
+    else:
+        yield ("fast",)
+    if state.commit_index > state.snapshot_index:
+        yield ("snapshot",)
+    if state.leader_id != 0 and not _is_reading(state):
+        yield ("read",)
+    if state.role is Role.LEADER:
+        yield from _leader_actions(replica, ids)
+    else:
+        yield from _non_leader_actions(state, rules)
+
+
+def _is_reading(state: ReplicaState) -> bool:
+    """Return whether a read of this replica waits for its answer."""
+    reads = state.reads
+    waiting = [*reads.waiting, *[read for _, _, in_round in reads.in_round for read in in_round]]
+    return bool(reads.forwarded) or any(asker == state.replica_id for asker, _ in waiting)
+
+
+def _non_leader_actions(state: ReplicaState, rules: Rules) -> Iterator[Action]:
+    election_us = state.timers.election_us
+    is_due = election_us is not None and (not rules.has_clock or election_us <= NOW_US)
+    if is_due and state.may_campaign:
+        yield ("election timeout",)
+    if state.leader_id != 0:
+        yield ("connection lost", state.leader_id)
+
+
+def _leader_actions(replica: Replica, ids: Sequence[int]) -> Iterator[Action]:
+    state = replica.state
+    configuration = state.cluster
+    yield ("heartbeat",)
+    yield ("no quorum",)
+    yield ("propose",)
+    for peer in state.peers():
+        yield ("message dropped", peer)
+    if state.leadership.transfer_target != 0:
+        yield ("transfer timeout",)
+    else:
+        for voter in configuration.voters():
+            if voter != state.replica_id:
+                yield ("transfer", voter)
+    for new in ids:
+        if configuration.member(new) is not None:
+            yield ("remove", new)
+            continue
+        yield ("add", new)
+        for old in configuration.voters():
+            if old != state.replica_id:
+                yield ("replace", new, old)
+    if replica.is_first_release:
+        if first_release.may_leave_joint_configuration(state):
+            yield ("leave joint configuration",)
+        if first_release.may_vote_ahead(state):
+            yield ("vote ahead",)

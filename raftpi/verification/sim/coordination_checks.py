@@ -1,0 +1,275 @@
+"""Compares what clients are told with the committed log: results, watches, leases and locks.
+
+Every result and every read names its place in the log. They are linearizable if each of them is
+right for its place, and no operation has an earlier place than one that had returned before it was
+called. That needs no search, also for transactions on several keys.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from itertools import groupby
+from operator import attrgetter
+
+from raftpi.command import RECOVERED_INDEX_STEP, SessionExpired, Stamp, pack_result, unpack_listing
+from raftpi.coordination import KeyChange, LockState, StatePage, Watch, Watched
+from raftpi.errors import RaftpiError, Timeout
+from raftpi.raft.log import LogEntry
+from raftpi.verification.sim.reference_state import ReferenceState, name_of
+from raftpi.verification.sim.virtual_time import MILLION, Violation
+
+EXPIRED = pack_result(SessionExpired())
+EXACT_IN_JAVASCRIPT = 1 << 53
+
+
+class CoordinationChecks:
+    """The reference state, and everything that was seen so far.
+
+    `seen_index` is the highest place in the log of all operations that have returned: each one that
+    is called from now on must see at least that. `healthy_since_us` is when the last fault has
+    ended, None while there are faults. `on_accepted` is called with the number of each client that
+    holds a lock from now on.
+    """
+
+    def __init__(
+        self, now_us: Callable[[], int], *, shortest_ttl_ms: int, drift_ppm: int, late_us: int
+    ) -> None:
+        """`drift_ppm` is how much faster or slower than real time a board's clock may run.
+
+        `late_us` is how much longer than by the clocks alone it may take until a lease has expired,
+        and until a client knows that it has got a lock, if there are no faults.
+        """
+        self.reference = ReferenceState(shortest_ttl_ms)
+        self.reference.on_lease_expired = self._lease_expired
+        self.seen_index = 0
+        self.healthy_since_us: int | None = None
+        self._now_us = now_us
+        self._drift_ppm = drift_ppm
+        self._late_us = late_us
+        self._committed_us: dict[int, int] = {}
+        # The first revision and the state of each cluster, see `cluster_replaced`.
+        self._clusters = [(0, self.reference)]
+        # Whether the owner of a lease still trusts it.
+        self._trusts: dict[int, Callable[[], bool]] = {}
+        self.on_accepted: Callable[[int], None] = lambda client: None
+        self._holders: dict[bytes, dict[int, Callable[[], bool]]] = {}
+        self._last_tokens: dict[bytes, int] = {}
+        # When each lease was granted or its last renewal arrived, and when it has expired.
+        self._renewed_us: dict[int, int] = {}
+        self._expired_us: dict[int, tuple[int, int]] = {}
+        self._elected_us = 0
+        self._calls: list[tuple[int, Sequence[Stamp], RaftpiError | None]] = []
+
+    def committed(self, entry: LogEntry) -> None:
+        """Apply an entry that the first replica has committed."""
+        self._committed_us[entry.index] = self._now_us()
+        self.reference.apply(entry)
+        if entry.index in self.reference.leases:
+            self._renewed_us[entry.index] = self._now_us()
+
+    def leader_elected(self) -> None:
+        """Note that a leader was elected, who counts the time of all leases anew."""
+        self._elected_us = self._now_us()
+
+    def cluster_replaced(self, reference: ReferenceState) -> None:
+        """Go on with the first state of a cluster that replaces all earlier ones."""
+        index, last_index = reference.index, self.reference.index
+        # Released clients tell clusters apart by this quotient.
+        if index // RECOVERED_INDEX_STEP <= last_index // RECOVERED_INDEX_STEP:
+            raise Violation("revision", f"a new cluster begins at {index}, after {last_index}")
+        if index >= EXACT_IN_JAVASCRIPT:
+            raise Violation("revision", f"a new cluster begins at {index}, which is too high")
+        reference.on_lease_expired = self._lease_expired
+        reference.executed = self.reference.executed
+        self.reference = reference
+        self._clusters.append((index, reference))
+        self._renewed_us[index] = self._now_us()
+        # This lease is the pause of locks. Whoever holds a lock until it ends has an old one.
+        self._trusts[index] = lambda: any(
+            holds() for holders in self._holders.values() for holds in holders.values()
+        )
+
+    def reference_at(self, revision: int) -> ReferenceState:
+        """Return the state of the cluster to which a revision belongs."""
+        return next(state for first, state in reversed(self._clusters) if first <= revision)
+
+    # --- linearizability ----------------------------------------------------------------------
+
+    def check_command(self, stamp: Stamp, result: bytes, called_index: int) -> None:
+        """Check the result of a command. `called_index` was `seen_index` when it was called."""
+        if result == EXPIRED:
+            return
+        executed = self.reference.executed.get((stamp.session_id, stamp.sequence))
+        if executed is None:
+            raise Violation("linearizability", f"a command was answered, but has not run: {stamp}")
+        if executed.result != result:
+            raise Violation(
+                "linearizability",
+                f"the command at {executed.index} has the result {executed.result.hex(' ')}, and a "
+                f"client was told {result.hex(' ')}",
+            )
+        if executed.index <= called_index:
+            raise Violation(
+                "linearizability",
+                f"a command ran at {executed.index}, and {called_index} was seen before its call",
+            )
+        self.seen_index = max(self.seen_index, executed.index)
+
+    def check_read(
+        self, prefix: bytes, index: int, body: bytes, called_index: int, *, is_exact: bool
+    ) -> None:
+        """Check a listing that has everything up to `index`.
+
+        With `is_exact`, `prefix` is the whole key. The board may have applied more than `index`, so
+        the place of the read is the first one that explains it.
+        """
+        items = unpack_listing(body).items
+        found = [KeyChange(key=one.key, value=one.value, revision=one.revision) for one in items]
+        reference, first = self.reference, max(index, called_index)
+        watch = Watch(locks=False, prefix=prefix, exact=is_exact, after=first)
+        places = [first, *[one.revision for one in reference.changes(watch, reference.index)]]
+        place = next((one for one in places if reference.state(watch, one) == found), None)
+        if place is None:
+            raise Violation(
+                "linearizability",
+                f"{prefix!r} was read as {found}, and was never so from {first} on",
+            )
+        self.seen_index = max(self.seen_index, place)
+
+    def call_ended(self, client: int, stamps: Sequence[Stamp], failure: RaftpiError | None) -> None:
+        """Note how a call has ended that has sent one command with these stamps."""
+        self._calls.append((client, stamps, failure))
+
+    def check_calls(self) -> None:
+        """Check that each command has run as often as its client was told.
+
+        That is once after a result, at most once after Timeout, and never after another error. Call
+        this at the end, because a request may arrive long after its call has ended.
+        """
+        for client, stamps, failure in self._calls:
+            found = [self.reference.executed.get((one.session_id, one.sequence)) for one in stamps]
+            indexes = [executed.index for executed in found if executed is not None]
+            allowed = (1,) if failure is None else (0, 1) if isinstance(failure, Timeout) else (0,)
+            if len(indexes) not in allowed:
+                told = "a result" if failure is None else repr(failure)
+                raise Violation(
+                    "linearizability", f"client {client} got {told}; the command ran at {indexes}"
+                )
+
+    # --- watches ------------------------------------------------------------------------------
+
+    def check_watched(self, watch: Watch, watched: Watched) -> None:
+        """Check that these are all changes after those that `watch.after` names, in their order."""
+        reference = self.reference_at(watched.revision)
+        if reference is not self.reference_at(watch.after):
+            raise Violation(
+                "watch",
+                f"a watch went from {watch.after} to {watched.revision}, which is of another "
+                "cluster, without a reset",
+            )
+        found: Sequence[KeyChange | LockState] = watched.keys
+        if watch.locks:
+            found = _without_counts(watched.locks)
+        # The order within a revision has no meaning.
+        parts = [sorted(part, key=name_of) for _, part in groupby(found, attrgetter("revision"))]
+        self._compare(
+            f"a watch of {watch.prefix!r} after {watch.after}, up to {watched.revision}",
+            [change for part in parts for change in part],
+            reference.changes(watch, watched.revision),
+        )
+
+    def check_state(self, watch: Watch, page: StatePage) -> None:
+        """Check a whole state, which a watcher has read after a reset."""
+        if page.revision < watch.after:
+            raise Violation(
+                "watch", f"a watcher that had seen {watch.after} was given {page.revision}"
+            )
+        self._compare(
+            f"the state of {watch.prefix!r} at {page.revision}",
+            _without_counts(page.locks) if watch.locks else page.keys,
+            self.reference_at(page.revision).state(watch, page.revision),
+        )
+
+    def _compare(
+        self,
+        what: str,
+        found: Sequence[KeyChange | LockState],
+        expected: Sequence[KeyChange | LockState],
+    ) -> None:
+        if list(found) != list(expected):
+            raise Violation("watch", f"{what} has {list(found)}, and there are {list(expected)}")
+
+    # --- leases -------------------------------------------------------------------------------
+
+    def lease_granted(self, lease: int, is_trusted: Callable[[], bool]) -> None:
+        """Note that a client trusts a lease from now on, as long as `is_trusted` says so."""
+        self._trusts[lease] = is_trusted
+
+    def renewal_counted(self, lease: int, arrived_us: int) -> None:
+        """Check a renewal that a board has confirmed and that had arrived at this time.
+
+        The lease may have expired since, but not before its time to live had passed.
+        """
+        self._renewed_us[lease] = max(self._renewed_us.get(lease, 0), arrived_us)
+        if lease in self._expired_us:
+            self._check_lifetime(lease, *self._expired_us[lease])
+
+    def _lease_expired(self, lease: int, ttl_ms: int) -> None:
+        now_us = self._now_us()
+        self._expired_us[lease] = now_us, ttl_ms
+        if lease in self._trusts and self._trusts[lease]():
+            raise Violation("lease", f"lease {lease} has expired, and its owner still trusts it")
+        self._check_lifetime(lease, now_us, ttl_ms)
+        self._check_lateness(lease, now_us, ttl_ms)
+
+    def _check_lifetime(self, lease: int, expired_us: int, ttl_ms: int) -> None:
+        lasted_us = expired_us - self._renewed_us[lease]
+        if lasted_us < ttl_ms * 1_000 * MILLION // (MILLION + self._drift_ppm) - 2:
+            raise Violation(
+                "lease",
+                f"lease {lease} of {ttl_ms} ms has expired {lasted_us / 1_000:.3f} ms after a "
+                "renewal that counts",
+            )
+
+    def _check_lateness(self, lease: int, now_us: int, ttl_ms: int) -> None:
+        """Check that a lease has expired in time, unless there was a fault in its last lifetime.
+
+        A new leader counts the time to live anew.
+        """
+        longest_us = ttl_ms * 1_000 * MILLION // (MILLION - self._drift_ppm)
+        since_us = max(self._renewed_us[lease], self._elected_us)
+        self._check_delay(f"lease {lease} has expired", since_us, now_us - since_us - longest_us)
+
+    def _check_delay(self, what: str, since_us: int, delay_us: int) -> None:
+        is_healthy = self.healthy_since_us is not None and since_us >= self.healthy_since_us
+        if is_healthy and delay_us > self._late_us:
+            raise Violation("hand-over", f"{what} {delay_us / 1_000:.3f} ms too late")
+
+    # --- locks --------------------------------------------------------------------------------
+
+    def lock_accepted(
+        self, client: int, name: bytes, token: int, is_held: Callable[[], bool]
+    ) -> None:
+        """Check a lock that a client believes to hold from now on.
+
+        `is_held` tells whether it still does, by its own clock. Nobody else may do so at this
+        moment. That suffices, since each one begins to hold a lock here and nowhere else.
+        """
+        holders = self._holders.setdefault(name, {})
+        others = [one for one, holds in holders.items() if one != client and holds()]
+        if others:
+            raise Violation(
+                "lock", f"client {client} holds {name!r}, and client {others[0]} does as well"
+            )
+        last_token = self._last_tokens.get(name, 0)
+        if token <= last_token:
+            raise Violation("lock", f"{name!r} has the token {token} after {last_token}")
+        self._last_tokens[name] = token
+        holders[client] = is_held
+        self.on_accepted(client)
+        granted_us = self._committed_us[token]
+        self._check_delay(f"client {client} got {name!r}", granted_us, self._now_us() - granted_us)
+
+
+def _without_counts(locks: Sequence[LockState]) -> list[LockState]:
+    """Return the locks without the lengths of their queues, whose changes are not watched."""
+    return [replace(lock, waiting_count=0) for lock in locks]

@@ -1,0 +1,166 @@
+"""The part of a run in which clients use watches, leases, locks and transactions.
+
+`CoordinationRun` lets a new cluster agree on the feature level. Then it starts the clients and
+their faults, and compares what they are told with the committed log. When the cluster is healthy
+again, `check_end` lets the holders of all locks die, and expects that others get these locks in
+time, that all leases end, that the cluster works after a power cut of all boards, and that every
+watcher sees all changes.
+"""
+
+from collections.abc import Callable
+
+from raftpi.coordination import FEATURE_LEVEL
+from raftpi.verification.sim.client_machine import ClientMachine
+from raftpi.verification.sim.client_network import RETRANSMIT_US
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.coordination_checks import CoordinationChecks
+from raftpi.verification.sim.coordination_client import (
+    ClientFaults,
+    CoordinationClient,
+    CoordinationWorkload,
+    LockUser,
+    Newcomer,
+    Watcher,
+    Writer,
+)
+from raftpi.verification.sim.plan import TTL_TIMEOUTS, SimulationPlan
+from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom, Violation
+
+# How much later than by the clocks alone a lock may change hands in a healthy cluster, with an
+# election timeout of at most 300 ms; in others it is longer in proportion.
+LATE_US = 150_000
+# Within this many times to live all leases have ended and all changes were seen.
+END_TTLS = 4
+# How often the power of everything fails while the clients are at work.
+BLACKOUT_PROBABILITY = 0.3
+
+
+class CoordinationRun:
+    """The clients of a run, with their checks."""
+
+    def __init__(
+        self, cluster: VirtualCluster, plan: SimulationPlan, workload: CoordinationWorkload
+    ) -> None:
+        """Prepare the checks; `start` starts the clients."""
+        history = cluster.context.commit_history
+        shortest_ttl_ms = TTL_TIMEOUTS * plan.timing.election_max_us // 1_000
+        self.checks = CoordinationChecks(
+            lambda: cluster.now_us,
+            shortest_ttl_ms=shortest_ttl_ms,
+            drift_ppm=plan.drift_ppm,
+            late_us=int(LATE_US * plan.time_scale),
+        )
+        history.on_commit = self.checks.committed
+        history.on_leader = self.checks.leader_elected
+        self.clients: list[CoordinationClient] = []
+        self._cluster = cluster
+        self._plan = plan
+        self._rng = SeededRandom(f"clients {plan.seed}")
+        self._workload = workload
+        self._faults: ClientFaults | None = None
+
+    def start(self) -> None:
+        """Start all clients in a new cluster, and let faults happen to them."""
+        self._expect(
+            "a new cluster has the highest feature level",
+            lambda: self.checks.reference.level == FEATURE_LEVEL,
+        )
+        roles: list[type[CoordinationClient]] = [LockUser] * self._plan.workload.clients
+        roles += [Writer] * self._workload.writers + [Watcher] * self._workload.watchers
+        for role in roles:
+            self.add_client(role)
+        if self._workload.fault_us:
+            self._faults = ClientFaults(
+                self.clients,
+                self._workload,
+                self._cluster.scheduler,
+                self._cluster.context.trace,
+                self._rng.stream("client faults"),
+            )
+            self.checks.on_accepted = self._faults.lock_accepted
+
+    def add_client(
+        self, role: type[CoordinationClient], workload: CoordinationWorkload | None = None
+    ) -> CoordinationClient:
+        """Start one more client, by default with the same workload as all others."""
+        number = len(self.clients) + 1
+        machine = self._new_machine(self._rng.stream(f"client {number}"))
+        workload = workload or self._workload
+        self.clients.append(role(number, machine, workload, self.checks, self._trace))
+        return self.clients[-1]
+
+    def _new_machine(self, rng: SeededRandom) -> ClientMachine:
+        drift_ppm = self._workload.drift_ppm
+        clock = DriftingClock(
+            drift_ppm=rng.pick((-drift_ppm, drift_ppm, rng.between(-drift_ppm, drift_ppm))),
+            offset_us=rng.below(1_000_000_000),
+        )
+        return ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
+
+    def _trace(self, client: int, text: str) -> None:
+        self._cluster.context.trace.client(self._cluster.now_us, client, text)
+
+    def stop_faults(self) -> None:
+        """End all faults of the clients."""
+        if self._faults is not None:
+            self._faults.stop()
+        for client in self.clients:
+            client.machine.link.loss = 0.0
+
+    def check_end(self) -> None:
+        """Check that everything comes to its end in a cluster without faults."""
+        has_power_cuts = "power" not in self._plan.disabled
+        if has_power_cuts and self._rng.happens(BLACKOUT_PROBABILITY):
+            self._black_out()
+        # Until then, the clients have noticed which of their connections are dead.
+        self._cluster.run_for_us(2 * RETRANSMIT_US)
+        self.checks.healthy_since_us = self._cluster.now_us
+        locks = self.checks.reference.locks
+        for client in self.clients:
+            client.busy = False
+            if client.has_lock():
+                client.give_up()
+        silent = {name: lock.token for name, lock in locks.items()}
+        self._expect(
+            "each lock changes hands",
+            lambda: all(
+                name not in locks or locks[name].token != token for name, token in silent.items()
+            ),
+        )
+        self._expect("each lease ends", lambda: not self.checks.reference.leases)
+        self.checks.healthy_since_us = None
+        if has_power_cuts:
+            self._cut_power()
+            newcomer = self.add_client(Newcomer)
+            self._expect("a write is answered after a power cut", lambda: not newcomer.busy)
+        goals = [(one, one.last_change()) for one in self.clients if isinstance(one, Watcher)]
+        self._expect(
+            "each watcher sees all changes",
+            lambda: all(watcher.revision >= revision for watcher, revision in goals),
+        )
+        self.checks.check_calls()
+
+    def _black_out(self) -> None:
+        """Restart all boards and all clients. The leases that they had then expire together."""
+        self._cut_power()
+        for client in self.clients:
+            client.give_up()
+        index = self.checks.reference.index
+        self._expect("a new leader commits an entry", lambda: self.checks.reference.index > index)
+        for client in self.clients:
+            client.start()
+
+    def _cut_power(self) -> None:
+        """Cut the power of all boards at once, and start them again."""
+        cluster = self._cluster
+        running = [node.node_id for node in cluster.live()]
+        for node_id in running:
+            cluster.crash(node_id, tearing=self._plan.tearing)
+        for node_id in running:
+            cluster.start(node_id)
+
+    def _expect(self, what: str, condition: Callable[[], bool]) -> None:
+        if not self._cluster.run_until(condition, END_TTLS * self._workload.ttl_us):
+            raise Violation(
+                "liveness", f"within {END_TTLS} times to live, it is not so that {what}"
+            )

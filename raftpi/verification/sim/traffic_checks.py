@@ -1,0 +1,83 @@
+"""Checks each answer of a board at the moment at which it is sent, whatever the client makes of it.
+
+So the checks also cover the commands that the client library sends by itself, as for locks.
+"""
+
+from dataclasses import dataclass
+
+from raftpi.client.caller import CallEvent, ReplyReceived
+from raftpi.command import Get, Stamp, unpack_command, unpack_query
+from raftpi.coordination import is_extended, unpack_extended
+from raftpi.transport.client_protocol import (
+    CommandRequest,
+    QueryRequest,
+    RenewRequest,
+    Request,
+    SuccessReply,
+)
+from raftpi.verification.sim.client_network import TrafficObserver
+from raftpi.verification.sim.coordination_checks import CoordinationChecks
+from raftpi.verification.sim.virtual_time import EventScheduler
+
+
+@dataclass(slots=True)
+class _Sent:
+    """A request, `CoordinationChecks.seen_index` when it was sent, and when it has arrived."""
+
+    request: CommandRequest | QueryRequest | RenewRequest
+    called_index: int
+    arrived_us: int = 0
+
+
+class TrafficChecks(TrafficObserver):
+    """Checks the answers to one caller. `stamps` collects those of its commands, each once."""
+
+    def __init__(self, checks: CoordinationChecks, scheduler: EventScheduler) -> None:
+        self.stamps: list[Stamp] = []
+        self._checks = checks
+        self._scheduler = scheduler
+        self._sent: dict[int, _Sent] = {}
+        self._last_command = b""
+        self._command_index = 0
+
+    def sent(self, request: Request) -> None:
+        called_index = self._checks.seen_index
+        if isinstance(request, CommandRequest):
+            # A command that is sent again may have run at any time since its first sending.
+            if request.command != self._last_command:
+                self._last_command, self._command_index = request.command, called_index
+                self.stamps.append(_stamp_of(request.command))
+            called_index = self._command_index
+        if isinstance(request, CommandRequest | QueryRequest | RenewRequest):
+            self._sent[request.request_id] = _Sent(request, called_index)
+
+    def arrived(self, request_id: int) -> None:
+        if request_id in self._sent:
+            self._sent[request_id].arrived_us = self._scheduler.now_us
+
+    def answered(self, event: CallEvent) -> None:
+        assert isinstance(event, ReplyReceived)
+        assert event.reply is not None, "a board has sent a malformed reply"
+        sent, reply = self._sent.pop(event.reply.request_id, None), event.reply
+        if sent is None or not isinstance(reply, SuccessReply):
+            return
+        request = sent.request
+        if isinstance(request, CommandRequest):
+            self._checks.check_command(_stamp_of(request.command), reply.body, sent.called_index)
+        elif isinstance(request, RenewRequest):
+            self._checks.renewal_counted(request.lease, sent.arrived_us)
+        else:
+            query = unpack_query(request.query)
+            self._checks.check_read(
+                query.key if isinstance(query, Get) else query.prefix,
+                reply.index,
+                reply.body,
+                sent.called_index,
+                is_exact=isinstance(query, Get),
+            )
+
+
+def _stamp_of(command: bytes) -> Stamp:
+    stamp = unpack_extended(command)[0] if is_extended(command) else unpack_command(command)[0]
+    assert stamp is not None
+    return stamp
