@@ -4,4 +4,4 @@ Programs import `raftpi.client`. docs/ARCHITECTURE.md describes the other packag
 pyproject.toml says which of them may import which.
 """
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import raftpi
 from tests.boards.bench import layout
 from tests.boards.bench.waiting import WaitTimeout, wait_until
 from tests.boards.board_cluster import BoardCluster
@@ -28,7 +29,7 @@ CRASH_TEXT = "this release crashes at its start"
 
 def next_wheel(wheel: Path, directory: Path, version: str, *, crashes: bool = False) -> Path:
     """Write a copy of a wheel that reports this version, or crashes at its start."""
-    changes = {"raftpi/__init__.py": ('"0.1.0"', f'"{version}"')}
+    changes = {"raftpi/__init__.py": (f'"{raftpi.__version__}"', f'"{version}"')}
     if crashes:
         crash = f"raise RuntimeError({CRASH_TEXT!r})"
         changes["raftpi/daemon/main.py"] = ("faulthandler.enable()", crash)
