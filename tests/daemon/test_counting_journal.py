@@ -8,7 +8,7 @@ import pytest
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.node.members import MemberChange
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.test_journal import Collector
+from tests.system.test_journal import Collector
 
 SECOND_US = 1_000_000
 MINUTE_US = 60 * SECOND_US

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scripts.player import replay
+from tests.traces.player import replay
 
 SCRIPTS = sorted(Path(__file__).parent.glob("*.txt"))
 # A line of a trace begins with its time.

@@ -59,8 +59,8 @@ from raftpi.raft.raft import Raft
 from raftpi.raft.state import Limits
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.trace import Trace, Verbosity, format_time
-from tests.scripts.prepared_log import bootstrap_and_switch_off, write_log
-from tests.scripts.state_lines import disk_line, log_line, progress_line
+from tests.traces.prepared_log import bootstrap_and_switch_off, write_log
+from tests.traces.state_lines import disk_line, log_line, progress_line
 
 STEP = "> "
 QUIET = (": Heartbeat ", ": HeartbeatResponse ", ": Hello ")
