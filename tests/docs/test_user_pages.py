@@ -23,6 +23,7 @@ NAMES = (
     "README.md",
     "HARDWARE_SETUP.md",
     "docs/OPERATIONS.md",
+    "docs/COMMAND.md",
     "docs/SECURITY.md",
     "docs/COORDINATION.md",
 )
