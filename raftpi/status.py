@@ -215,7 +215,7 @@ class NodeStatus:
     - `data_bytes`: how much memory the keys, values and sessions take; `data_limit_bytes`: how much
       they may take on this node (store.limit_bytes). 0 if the node's version does not send it
     - `level`: the feature level of the cluster, as far as this node has applied the log;
-      `known_level`: the highest one that this node knows. Nodes of release 4adea4d do not send them
+      `known_level`: the highest one that this node knows. Nodes that know only level 1 omit both
     - `watch_count`: how many watches wait for changes on this node
     - `silent`: the names of the members that were not heard for a minute: on the leader those that
       it does not hear, on a node that is cut off all that it does not hear

@@ -571,7 +571,7 @@ class Client:
         """Allow what the new release can do, after all members were upgraded. Return the level.
 
         Afterwards no member can go back to the old release. Transactions, leases and locks need
-        this once in a cluster that was created with release 0.1.
+        this once in a cluster that was created with feature level 1.
 
         An encrypted cluster requires an admin key. Raises Refused with the names of the members
         that still run an older release, Timeout, Unavailable and UsageError.

@@ -197,7 +197,7 @@ def _time_left_after_looking(caller: Caller, node: int | str, timeout_us: int) -
 def finish_upgrade(caller: Caller, timeout_us: int) -> Steps[int]:
     """Put the highest feature level in force that all members know. Return the level."""
     until_us = caller.now_us() + timeout_us
-    # A leader of the first release would not answer the request below.
+    # A leader that knows only feature level 1 would not answer the request below.
     leader = yield from leader_status(caller, timeout_us)
     if leader.known_level < COORDINATION_LEVEL:
         raise Refused(

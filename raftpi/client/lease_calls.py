@@ -58,8 +58,8 @@ REUSE_PERCENT = 50
 # A transaction that deletes keys one by one has at most this many bytes of keys.
 DELETED_BYTES = 64 * 1024
 CLIENT_CLOSED = "the client is closed"
-# What a leader of the first release answers to the commands here. It looks at their first fields
-# before it looks at their code.
+# What a leader that knows only feature level 1 answers to the commands here. It looks at their
+# first fields before it looks at their code.
 _NOT_UNDERSTOOD = ("unknown command code", "malformed command")
 
 

@@ -105,7 +105,7 @@ def _split_set(rest: str) -> list[str]:
 
 
 def _split_as_released(text: str) -> list[str]:
-    r"""Split `text` as the first release did: as a shell does. Raises UsageError.
+    r"""Split `text` as a shell does, like 0.1.0 with feature level 1. Raises UsageError.
 
     Programs may still send room/"living room" or "say \"hi\"", which the rules of today reject. But
     a backslash that stands before anything else belongs to the word.

@@ -517,7 +517,7 @@ class _Search:
         self.found = self.found or self._knows_state
 
     def refuse_older_releases(self, until_us: int) -> Steps[None]:
-        """Raise Refused if the nodes that answer run the first release, which knows no watches.
+        """Raise Refused if the nodes that answer know only feature level 1, and so no watches.
 
         A later one may also leave the probe waiting, for example as a leader without a quorum.
         """

@@ -52,7 +52,7 @@ SHORTEST_ESTIMATE_US = HOUR_US
 SPANS = ("since_start", "last_hour", "last_day")
 # How long a peer may be silent, for nodes that do not report their election timeout.
 HEARD_WITHIN_US = 1_000_000
-# The first release published these values of `lamp.meaning`; texts for users have other words.
+# Version 0.1.0 published these values of `lamp.meaning`; texts for users have other words.
 _PUBLISHED_MEANINGS = {
     MEMBER_SILENT: "leader",
     NEEDS_PERSON: "needs a person",

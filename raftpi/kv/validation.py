@@ -216,7 +216,7 @@ def lacks_lease(command: ClientCommand) -> bool:
     """Return whether this command needs a lease, and names the lease 0, which never exists.
 
     In a transaction, 0 means no lease. To release or to end what does not exist succeeds, as it did
-    in the logs of release 67c7934.
+    in the logs of 0.1.0.
     """
     needs_lease = isinstance(command, Lock) or (
         isinstance(command, EndLease) and not command.by_owner
@@ -256,7 +256,7 @@ def _extended_refusal(command: bytes, settings: MachineSettings) -> str:
         return refusal
     if pack_extended(stamp, parsed) != command:
         return "the command is not encoded in the shortest way"
-    if lacks_lease(parsed):  # applying it would end a member of release 67c7934
+    if lacks_lease(parsed):  # applying it would end a member that runs 0.1.0
         return NO_LEASE_ZERO
     names = _names(parsed)
     if isinstance(parsed, Transaction):

@@ -241,7 +241,7 @@ class Hello:
     is the cluster id that follows from the replica ids it knows, or 0 as long as one is missing.
     `settings_digest` is a hash of the configured members and cluster settings, which must be equal.
     `receiver` is then the highest feature level that the sender knows (node/feature_level.py), or 0
-    if it runs release 4adea4d.
+    if it knows only level 1.
 
     If `fresh` is false, the sender belongs to the cluster `view`. `configuration` is the first
     entry of its log, or None if that was compacted, and `is_member` says whether the receiver is a

@@ -60,9 +60,9 @@ def become_candidate(state: ReplicaState, *, is_successor: bool) -> None:
     `election.on_own_vote_durable`. `is_successor`: a TimeoutNow of the leader started this
     election.
 
-    In a joint configuration the candidate skips one term. A leader of release 4adea4d may have
-    voted for this replica in that term without a request, and before it appended the entry that
-    ends the joint configuration. The votes of the skipped term elect no leader.
+    In a joint configuration the candidate skips one term. A leader of 0.1.0 with feature level 1
+    may have voted for this replica in that term without a request, and before it appended the entry
+    that ends the joint configuration. The votes of the skipped term elect no leader.
     """
     drop_reads(state)
     state.role = Role.CANDIDATE

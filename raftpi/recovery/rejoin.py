@@ -16,8 +16,8 @@ from raftpi.health.several_clusters import NodeInCluster, clusters_of
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
 
-# In a leader's refusal if it may accept the same change a moment later. Leaders of release 4adea4d
-# say "in the list twice" until the node with its new directory has introduced itself.
+# In a leader's refusal if it may accept the same change a moment later. Leaders that know only
+# feature level 1 say "in the list twice" until the node has introduced its new directory.
 TEMPORARY_REFUSALS = (
     "was heard of",
     "another change",

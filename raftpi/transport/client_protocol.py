@@ -311,7 +311,7 @@ _REQUESTS: dict[int, type] = {
     9: EntriesRequest,
     10: CrashRequest,
     11: EntryTimesRequest,
-    # Unknown to the first release, which does not answer them.
+    # Unknown to 0.1.0 with feature level 1, which does not answer them.
     12: WatchRequest,
     13: StateRequest,
     14: RenewRequest,

@@ -81,7 +81,7 @@ _MESSAGES: dict[int, type[FrameMessage]] = {
     12: InstallSnapshotResponse,
     13: RequestReadIndex,
     14: RequestReadIndexResponse,
-    15: MemberReport,  # unknown to the first release, which counts and drops it
+    15: MemberReport,  # unknown to 0.1.0 with feature level 1, which counts and drops it
     16: ClusterNotice,  # older releases count and drop it
 }
 # For each type of a field, the types that msgpack may return for it.

@@ -1,4 +1,4 @@
-"""The import path that these had in release 4adea4d, kept for programs written against it."""
+"""The import path that these had in 0.1.0, kept for programs written against it."""
 
 from raftpi.transport.keys import Trust, TrustedClient, TrustedNode
 

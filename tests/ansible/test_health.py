@@ -221,7 +221,7 @@ def test_a_release_is_installed_only_if_it_knows_the_level_of_the_cluster() -> N
     assert health.level_obstacle([status(*boards)], "0.1.0-abc", 2) == ""
 
 
-def test_release_4adea4d_has_level_1() -> None:
+def test_a_node_that_states_no_level_has_level_1() -> None:
     assert health.level_obstacle([status(node(1), node(2))], "0.1.0-abc", 1) == ""
     assert health.unfinished_upgrade(status(node(1), node(2))) == ""
 

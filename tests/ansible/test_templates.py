@@ -13,7 +13,7 @@ from tests.ansible.paths import PLAYBOOKS, ROLE
 
 HERE = Path(__file__).parent
 BOARDS = ("pi4", "zero1", "zero2")
-# Keys from release 4adea4d may contain what looks like a template of Ansible.
+# Keys from 0.1.0 with feature level 1 may contain what looks like a template of Ansible.
 CLIENT = {"name": "anna", "role": "ordinary", "public": "{{%#abc{%" + "a" * 31}
 
 pytestmark = [pytest.mark.slow, pytest.mark.limit_s(600)]

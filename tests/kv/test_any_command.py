@@ -272,7 +272,7 @@ def test_the_same_for_many_more_commands(random):
     [
         (Lock(name=b"l", lease=0), NoLease()),
         (EndLease(lease=0, by_owner=False), NoLease()),
-        # Release 67c7934 could apply these, so their results must stay.
+        # Version 0.1.0 with feature level 2 could apply these, so their results must stay.
         (EndLease(lease=0), Changed(revision=2)),
         (Unlock(name=b"l", lease=0, request=0), Changed(revision=2)),
     ],

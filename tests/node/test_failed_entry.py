@@ -11,7 +11,7 @@ from tests.node.coordination import Session, new_cluster
 
 
 @pytest.mark.parametrize("command", [Lock(name=b"l", lease=0), EndLease(lease=0, by_owner=False)])
-def test_what_would_end_a_member_of_release_67c7934_does_not_enter_the_log(command):
+def test_what_would_end_a_member_of_an_older_release_does_not_enter_the_log(command):
     cluster = new_cluster(1)
     log = cluster.node(cluster.leader()).raft.state.log
     last_index = log.last_index

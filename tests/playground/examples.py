@@ -40,7 +40,7 @@ def rogue() -> Document:
 
 
 def transfer() -> Document:
-    """Return the way to the fault in the leadership transfer of release 4adea4d."""
+    """Return the way to the fault in the leadership transfer of 0.1.0 with feature level 1."""
     scenario = SCENARIOS["upgrade"]
     space = StateSpace(scenario.setting)
     with pytest.MonkeyPatch.context() as patch:

@@ -314,7 +314,7 @@ def test_a_leader_elected_while_joint_ends_the_change() -> None:
 
 
 def test_a_candidate_in_a_joint_configuration_skips_a_term_and_its_votes() -> None:
-    """A leader of release 4adea4d may have voted for it in that term without a request."""
+    """A leader of 0.1.0 with feature level 1 may have voted for it in that term unasked."""
     replica = Replica(3, term=2)
     members = tuple(replace(m, outgoing=True) for m in present(replica).members)
     joint = replace(present(replica), members=members)

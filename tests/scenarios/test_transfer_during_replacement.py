@@ -1,8 +1,8 @@
 """A leadership transfer while a node with a new disk replaces its former member.
 
-In release 4adea4d this could lose a committed entry. During the transfer, the leader continued the
-membership change and committed its end with the new node. Then it voted for its successor without
-comparing the logs, and the successor lacked that entry.
+In 0.1.0 with feature level 1 this could lose a committed entry. During the transfer, the leader
+continued the membership change and committed its end with the new node. Then it voted for its
+successor without comparing the logs, and the successor lacked that entry.
 """
 
 import pytest

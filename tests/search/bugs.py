@@ -26,7 +26,7 @@ Bug = Callable[[pytest.MonkeyPatch], None]
 
 
 def old_shortcut(patch: pytest.MonkeyPatch) -> None:
-    """A successor campaigns in the term in which a leader of release 4adea4d votes for it."""
+    """A successor campaigns in the term in which a leader of 0.1.0 (level 1) votes for it."""
     become_candidate = roles.become_candidate
 
     def become_next_candidate(state: ReplicaState, *, is_successor: bool) -> None:

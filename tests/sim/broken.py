@@ -60,7 +60,7 @@ class TrustingNode(Node):
 
 
 class VotingAheadNode(Node):
-    """Votes for the target of a leadership transfer without a request, as release 4adea4d did.
+    """Votes for the target of a leadership transfer without a request, as an old release did.
 
     The leader does so when its whole log is committed. Before that it appends the entry that ends a
     joint configuration, which the target may not have.

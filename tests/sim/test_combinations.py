@@ -74,7 +74,7 @@ def test_combinations_do_not_change_what_else_a_seed_draws() -> None:
 
 @pytest.mark.slow
 def test_combinations_find_an_entry_lost_by_a_transfer_during_a_membership_change() -> None:
-    """Release 4adea4d had this bug, which ten thousand seeds without combinations did not find."""
+    """A bug of 0.1.0 with feature level 1 that 10,000 seeds without combinations did not find."""
     for seed in range(LIMIT_COUNT):
         if draw(seed).boards != 3 or draw(seed).combination_count == 0:
             continue  # the bug needs a cluster in which two voters are a majority

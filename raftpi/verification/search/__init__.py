@@ -8,12 +8,12 @@ how to use it.
 - `scenarios.py`     where each search starts, and which interventions are allowed
 - `replica.py`       one replica with its disk, and what an event changes there
 - `actions.py`       all possible events besides messages; `budget.py` counts interventions
-- `state_space.py`         the states of a whole cluster, and the steps between them
+- `state_space.py`   the states of a whole cluster, and the steps between them
 - `messages.py`      which messages can be dropped because they have no effect any more
 - `checks.py`        what must always hold, besides the invariants of a replica
 - `exhaustive.py`    breadth-first search, which finds the shortest path to a fault
 - `walks.py`         random walks through clusters that are too large for that; see `features.py`
 - `shorten.py`       removes the steps from a path that the fault does not need
 - `recording.py`     a path as text or as a recording, with the sentences of `descriptions.py`
-- `first_release.py` how a leader of release 4adea4d differs, to search through upgrades
+- `first_release.py` how a leader of 0.1.0 with feature level 1 differs, for upgrades
 """

@@ -13,7 +13,7 @@ from raftpi.verification.search import first_release
 from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules
 
 # A write ends, a received snapshot is installed, a disk has free space or is fast again, and time
-# passes. Only leaders of release 4adea4d do the last two.
+# passes. Only leaders of 0.1.0 with feature level 1 do the last two.
 AUTOMATIC = (
     "written",
     "install",

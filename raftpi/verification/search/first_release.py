@@ -1,4 +1,4 @@
-"""How a leader of release 4adea4d differs during a leadership transfer.
+"""How a leader of 0.1.0 with feature level 1 differs during a leadership transfer.
 
 It continued a membership change, and voted for its successor without a request. Together, these
 could elect a successor without a committed entry. While a cluster is upgraded, current nodes work

@@ -96,7 +96,7 @@ class Replica:
     - `before`: the disk before its last write, which can return if that write is damaged.
     - `copy`: an older copy of the disk, which can be put back.
     - `start_count`: the number of starts, where that makes a difference.
-    - `is_first_release`: the replica runs release 4adea4d, see `first_release.py`.
+    - `is_first_release`: the replica runs 0.1.0 with feature level 1, see `first_release.py`.
     """
 
     driver: Driver

@@ -30,7 +30,7 @@ class Size(Enum):
 
     QUICK = "quick: seconds each"
     LARGE = "large: up to some minutes each"
-    PAIRS = "pairs: two departures from the paper that docs/RAFT.md numbers, in one world"
+    PAIRS = "pairs: two of the differences from the paper in docs/RAFT.md at once"
     ENDLESS = "too large to end: for --walk, or with --limit"
 
 
@@ -194,7 +194,7 @@ SCENARIOS: dict[str, Scenario] = {
         setting=Setting(others=(4,), interventions=ELECTION, lost=HEARTBEATS),
     ),
     "upgrade": Scenario(
-        description="pi4 takes the place of pi3 while pi1 (release 4adea4d) transfers leadership",
+        description="pi4 takes the place of pi3 while pi1 (0.1.0, level 1) transfers leadership",
         start=joint,
         setting=Setting(others=(4,), interventions=TRANSFER, lost=HEARTBEATS, first_release=(1,)),
     ),
@@ -332,7 +332,7 @@ SCENARIOS: dict[str, Scenario] = {
         size=Size.LARGE,
     ),
     "upgrade-replacement": Scenario(
-        description="the same, with pi1 of release 4adea4d",
+        description="the same, while pi1 runs 0.1.0 with feature level 1",
         start=elected,
         setting=Setting(
             others=(4,),
@@ -402,26 +402,26 @@ SCENARIOS: dict[str, Scenario] = {
 
 # --- pairs ----------------------------------------------------------------------------------------
 
-# The differences from the paper, with their numbers in docs/RAFT.md. Two of them can be wrong
+# The differences from the paper, with their headings in docs/RAFT.md. Two of them can be wrong
 # together even if each alone is correct, so each pair is a scenario.
-DEPARTURES: dict[str, tuple[int, dict[str, int]]] = {
-    "hint": (3, {"connection lost": 1, "election timeout": 1}),
-    "slow-disk": (6, {"slow": 1, "heartbeat": 1}),
-    "full-disk": (6, {"full": 1}),
-    "learner": (9, {}),
-    "read": (12, {"read": 1}),
-    "snapshot": (13, {"snapshot": 1, "propose": 1}),
-    "doubt": (15, {"lose last write": 1}),
-    "transfer": (16, {"transfer": 1}),
-    "pipeline": (17, {"message dropped": 1, "propose": 1, "election timeout": 1}),
+DEPARTURES: dict[str, tuple[str, dict[str, int]]] = {
+    "hint": ("The hint", {"connection lost": 1, "election timeout": 1}),
+    "slow-disk": ("Slow and full disks", {"slow": 1, "heartbeat": 1}),
+    "full-disk": ("Slow and full disks", {"full": 1}),
+    "learner": ("New members learn first", {}),
+    "read": ("Reads", {"read": 1}),
+    "snapshot": ("Snapshots", {"snapshot": 1, "propose": 1}),
+    "doubt": ("A replica in doubt", {"lose last write": 1}),
+    "transfer": ("Leadership transfer", {"transfer": 1}),
+    "pipeline": ("First appends", {"message dropped": 1, "propose": 1, "election timeout": 1}),
 }
 
 
 def _pair(one: str, other: str) -> Scenario:
-    (first_number, first), (second_number, second) = DEPARTURES[one], DEPARTURES[other]
+    (first_name, first), (second_name, second) = DEPARTURES[one], DEPARTURES[other]
     both = (one, other)
     return Scenario(
-        description=f"{first_number} and {second_number}",
+        description=f'"{first_name}" and "{second_name}"',
         start=joint if "learner" in both else elected,
         setting=Setting(
             others=(4,) if "learner" in both else (),

@@ -57,7 +57,7 @@ class Setting:
     - `others`: replicas that are not members at the start.
     - `interventions`: how often each kind can happen; `total`: how often all together, or 0.
     - `lost`: the types of messages that never arrive.
-    - `first_release`: the replicas that run release 4adea4d until their next start.
+    - `first_release`: the replicas that run 0.1.0 with feature level 1 until their next start.
     """
 
     voters: tuple[int, ...] = (1, 2, 3)
