@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import print_line
-from raftpi.cli.words import subcommands
 
 if TYPE_CHECKING:
     from raftpi.cli.parser import Parser
@@ -77,7 +76,7 @@ def script(top: "Parser", shell: str) -> str:
     options: list[str] = []
     choices: list[str] = []
     for parser in _with_subcommands(top):
-        for name, below in subcommands(parser).items():
+        for name, below in parser.commands.items():
             path = f"'{parser.prog} {name}'"
             if _is_alias(name, below):
                 aliases.append(f"{path}) command='{below.prog}';;")
@@ -89,7 +88,7 @@ def script(top: "Parser", shell: str) -> str:
         )
         choices += [
             f"'{parser.prog} {name}') found='{' '.join(action.choices)}';;"
-            for action in parser._actions
+            for action in parser.arguments
             for name in action.option_strings
             if action.choices is not None
         ]
@@ -107,7 +106,7 @@ def script(top: "Parser", shell: str) -> str:
 
 def _with_subcommands(parser: "Parser") -> "Iterator[Parser]":
     yield parser
-    for name, below in subcommands(parser).items():
+    for name, below in parser.commands.items():
         if not _is_alias(name, below):
             yield from _with_subcommands(below)
 
@@ -118,13 +117,14 @@ def _is_alias(name: str, parser: "Parser") -> bool:
 
 def _next_words(parser: "Parser") -> Iterator[str]:
     """Yield the subcommands of a command, or the words that its arguments may be."""
-    for action in parser._actions:
+    yield from parser.commands
+    for action in parser.arguments:
         if not action.option_strings and action.choices is not None:
             yield from action.choices
 
 
 def _options(parser: "Parser") -> Iterator[str]:
-    for action in parser._actions:
+    for action in parser.arguments:
         if action.help != argparse.SUPPRESS:
             yield from action.option_strings
 
@@ -132,5 +132,5 @@ def _options(parser: "Parser") -> Iterator[str]:
 def _valued(parser: "Parser") -> str:
     """Return the options that are followed by a value, separated by blanks."""
     return " ".join(
-        name for action in parser._actions if action.nargs != 0 for name in action.option_strings
+        name for action in parser.arguments if action.nargs != 0 for name in action.option_strings
     )

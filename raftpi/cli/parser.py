@@ -4,13 +4,16 @@ import argparse
 import math
 import os
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NoReturn
+from typing import Any, NoReturn
 
 from raftpi.errors import UsageError
 
 # Longer names first, because the others are their ends.
 UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 NARROWEST_COLUMNS, USUAL_COLUMNS, WIDEST_COLUMNS = 20, 80, 100
+
+# A function of raftpi.cli.run.
+Run = Callable[[argparse.Namespace], int]
 
 
 class HelpFormatter(argparse.RawDescriptionHelpFormatter):
@@ -28,10 +31,42 @@ class Parser(argparse.ArgumentParser):
 
     `takes_values` says that the arguments are keys and values, which may begin with a dash, and
     `takes_program` that they are a name and the command line of a program.
+
+    argparse has no public way to list what a parser takes. So this class keeps `arguments` and
+    `commands` (by name or alias); add groups and subcommands only with the methods below.
     """
 
     takes_values = False
     takes_program = False
+
+    def __init__(self, **settings: Any) -> None:
+        self.arguments: list[argparse.Action] = []
+        self.commands: dict[str, Parser] = {}
+        super().__init__(**settings)
+
+    @property
+    def options(self) -> dict[str, argparse.Action]:
+        """The options, by each of their names."""
+        return {name: action for action in self.arguments for name in action.option_strings}
+
+    def add_argument(self, *names: str, **settings: Any) -> argparse.Action:
+        """Add an option or a positional argument, as argparse does."""
+        return Group(self, super().add_argument).add_argument(*names, **settings)
+
+    def add_section(self, title: str) -> "Group":
+        """Add a group of options that has its own heading in the help."""
+        return Group(self, self.add_argument_group(title).add_argument)
+
+    def add_alternatives(self) -> "Group":
+        """Add a group of options of which only one may be given."""
+        return Group(self, self.add_mutually_exclusive_group().add_argument)
+
+    def add_commands(self, title: str, metavar: str, *, required: bool = True) -> "Commands":
+        """Add the place for subcommands; `title` is their heading in the help."""
+        action = self.add_subparsers(
+            title=title, metavar=metavar, required=required, prog=self.prog
+        )
+        return Commands(self, action.add_parser)
 
     def error(self, message: str) -> NoReturn:
         """Raise UsageError. The types below write "must be …", to follow the argument's name."""
@@ -40,46 +75,68 @@ class Parser(argparse.ArgumentParser):
         raise UsageError(f"{text} (see: {self.prog} --help)")
 
 
-if TYPE_CHECKING:
-    Commands = argparse._SubParsersAction[Parser]
+class Group:
+    """Adds arguments to a part of a parser."""
+
+    def __init__(self, parser: Parser, add: Callable[..., argparse.Action]) -> None:
+        self._parser = parser
+        self._add = add
+
+    def add_argument(self, *names: str, **settings: Any) -> argparse.Action:
+        """Add an option or a positional argument, as argparse does."""
+        action = self._add(*names, **settings)
+        self._parser.arguments.append(action)
+        return action
+
+
+class Commands:
+    """Adds subcommands to a parser."""
+
+    def __init__(self, parser: Parser, add: Callable[..., Parser]) -> None:
+        self._parser = parser
+        self._add = add
+
+    def add_parser(self, name: str, *, aliases: Sequence[str] = (), **texts: str | None) -> Parser:
+        """Add a subcommand. `texts` are argparse's `help`, `description` and `epilog`."""
+        parser = self._add(
+            name, aliases=aliases, formatter_class=HelpFormatter, allow_abbrev=False, **texts
+        )
+        self._parser.commands |= dict.fromkeys((name, *aliases), parser)
+        return parser
 
 
 def bare_command(
-    commands: "Commands",
+    commands: Commands,
     name: str,
     text: str,
     example: str,
-    module: str,
-    function: str,
+    run: Run,
     *,
     aliases: Sequence[str] = (),
 ) -> Parser:
-    """Add a subcommand that runs `function` of raftpi.cli.`module`, imported only when it runs."""
-    parser: Parser = commands.add_parser(
+    """Add a subcommand that calls `run`."""
+    parser = commands.add_parser(
         name,
         aliases=aliases,
         help=text,
         description=text,
         epilog=f"example:\n  {example}" if example else None,
-        formatter_class=HelpFormatter,
-        allow_abbrev=False,
     )
-    parser.set_defaults(run=_imported(f"raftpi.cli.{module}", function))
+    parser.set_defaults(run=run)
     return parser
 
 
 def command(
-    commands: "Commands",
+    commands: Commands,
     name: str,
     text: str,
     example: str,
-    module: str,
-    function: str,
+    run: Run,
     *,
     aliases: Sequence[str] = (),
 ) -> Parser:
     """Add a subcommand that connects to a cluster, with the options that say which one."""
-    parser = bare_command(commands, name, text, example, module, function, aliases=aliases)
+    parser = bare_command(commands, name, text, example, run, aliases=aliases)
     add_common_options(parser)
     return parser
 
@@ -92,7 +149,7 @@ def add_common_options(parser: Parser) -> None:
 
 def add_cluster_options(parser: Parser) -> None:
     """Add the options that say which cluster to use."""
-    where = parser.add_argument_group("which cluster")
+    where = parser.add_section("which cluster")
     where.add_argument(
         "--endpoints",
         default=argparse.SUPPRESS,
@@ -117,9 +174,9 @@ def add_cluster_options(parser: Parser) -> None:
     add_key(where, "your key")
 
 
-def cluster_action(actions: "Commands", name: str, text: str) -> Parser:
+def cluster_action(actions: Commands, name: str, text: str, run: Run) -> Parser:
     """Add an action of `raftpi cluster`."""
-    parser = bare_command(actions, name, text, "", "cluster", name)
+    parser = bare_command(actions, name, text, "", run)
     parser.add_argument(
         "--dir",
         default=argparse.SUPPRESS,
@@ -130,7 +187,7 @@ def cluster_action(actions: "Commands", name: str, text: str) -> Parser:
     return parser
 
 
-def add_key(parser: "argparse._ActionsContainer", whose: str) -> None:
+def add_key(parser: Parser | Group, whose: str) -> None:
     """Add `--key FILE`; `whose` begins its help text."""
     parser.add_argument(
         "--key",
@@ -205,16 +262,6 @@ def _node_id(text: str) -> int:
     if not (digits.isascii() and digits.isdigit() and int(digits) > 0):
         raise argparse.ArgumentTypeError(f"must be the id of a node, like 1 or pi1, not {text!r}")
     return int(digits)
-
-
-def _imported(module: str, function: str) -> Callable[[argparse.Namespace], int]:
-    def run(arguments: argparse.Namespace) -> int:
-        import importlib
-
-        code: int = getattr(importlib.import_module(module), function)(arguments)
-        return code
-
-    return run
 
 
 def terminal_columns() -> int:

@@ -58,7 +58,7 @@ def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
     Raises UsageError, and SystemExit after argparse has printed the help or the version.
     """
     parser, options, rest = top, list[str](), list(words)
-    while commands := subcommands(parser):
+    while commands := parser.commands:
         before, rest = split_options(top, rest)
         options += before
         if not rest:
@@ -92,14 +92,6 @@ def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
     return arguments
 
 
-def subcommands(parser: argparse.ArgumentParser) -> Mapping[str, Parser]:
-    """Return the commands directly below this one, by name."""
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            return action.choices
-    return {}
-
-
 def split_options(parser: Parser, words: Sequence[str]) -> tuple[list[str], list[str]]:
     """Split off the options of `parser` with which the words begin, except `--help`."""
     count = 0
@@ -111,8 +103,8 @@ def split_options(parser: Parser, words: Sequence[str]) -> tuple[list[str], list
 def _value_count(parser: Parser, word: str) -> int | None:
     """Return how many of the words after this option belong to it, or None if it is none."""
     name, has_value, _ = word.partition("=")
-    action = parser._option_string_actions.get(name)
-    if action is None or isinstance(action, argparse._HelpAction | argparse._VersionAction):
+    action = parser.options.get(name)
+    if action is None or name in (*HELP, "--version"):
         return None
     return 0 if has_value or action.nargs == 0 else 1
 
@@ -140,7 +132,7 @@ def _mark_values(parser: Parser, words: Sequence[str]) -> list[str]:
             unknown.append(word)
         else:
             values.append(word)
-    required = [item for item in parser._actions if item.required and not item.option_strings]
+    required = [item for item in parser.arguments if item.required and not item.option_strings]
     is_missing = len(values) < len(required)
     doubtful = unknown[:1]
     if (
@@ -197,7 +189,7 @@ def _doubt(parser: Parser, words: Sequence[str], word: str, *, is_missing: bool)
 
 def _unknown_option(parser: Parser, word: str) -> UsageError:
     name = word.partition("=")[0]
-    known = [option for option in parser._option_string_actions if option not in HELP]
+    known = [option for option in parser.options if option not in HELP]
     return _unknown("option", name, known, _OTHER_OPTIONS, parser)
 
 

@@ -1,6 +1,5 @@
 """The pages for users: every command, path, setting and link in them exists."""
 
-import argparse
 import json
 import re
 import shlex
@@ -68,23 +67,15 @@ def commands(program: str) -> list[list[str]]:
     return found
 
 
-def subparsers(parser: argparse.ArgumentParser) -> dict[str, argparse.ArgumentParser]:
-    """The commands below this one, by name."""
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            return dict(action.choices)
-    return {}
-
-
 def mistakes(words: list[str]) -> Iterator[str]:
     """What of this `raftpi` command does not exist."""
-    parser: argparse.ArgumentParser = build()
+    parser = build()
     for word in words:
-        below = subparsers(parser)
+        below = parser.commands
         if word == "--":
             return
         if len(word) > 1 and word.startswith("-") and not word[1].isdigit():
-            if word not in parser._option_string_actions:
+            if word not in parser.options:
                 yield f"{parser.prog} has no {word}"
         elif below:
             if word not in below:
@@ -93,10 +84,10 @@ def mistakes(words: list[str]) -> Iterator[str]:
             parser = below[word]
 
 
-def options(parser: argparse.ArgumentParser) -> set[str]:
+def options(parser) -> set[str]:
     """Every option of this command and of all below it."""
-    found = set(parser._option_string_actions)
-    return found.union(*(options(below) for below in subparsers(parser).values()))
+    found = set(parser.options)
+    return found.union(*(options(below) for below in parser.commands.values()))
 
 
 @cache

@@ -7,53 +7,116 @@ may be added, but not removed. Help texts may change freely.
 """
 
 import argparse
-from collections.abc import Sequence
-from importlib import import_module
+from collections.abc import Callable, Mapping, Sequence
 
 from raftpi import __version__
 from raftpi.cli.other_systems import NODE_COMMANDS, is_linux, needs_linux
-from raftpi.cli.parser import HelpFormatter, Parser, add_common_options
+from raftpi.cli.parser import Commands, HelpFormatter, Parser, add_common_options
 from raftpi.cli.words import parse_words, split_options
 
-# The commands in the order in which `raftpi --help` lists them, and the modules with their
-# arguments. Only the module of the command that is used is imported.
+# For each command of a module, the function that adds its parser.
+Adders = Mapping[str, Callable[[Commands], None]]
+
+
+def _access() -> Adders:
+    from raftpi.cli.arguments import access
+
+    return access.COMMANDS
+
+
+def _algorithm() -> Adders:
+    from raftpi.cli.arguments import algorithm
+
+    return algorithm.COMMANDS
+
+
+def _backups() -> Adders:
+    from raftpi.cli.arguments import backups
+
+    return backups.COMMANDS
+
+
+def _board() -> Adders:
+    from raftpi.cli.arguments import board
+
+    return board.COMMANDS
+
+
+def _cluster() -> Adders:
+    from raftpi.cli.arguments import cluster
+
+    return cluster.COMMANDS
+
+
+def _data_directories() -> Adders:
+    from raftpi.cli.arguments import data_directories
+
+    return data_directories.COMMANDS
+
+
+def _itself() -> Adders:
+    from raftpi.cli.arguments import itself
+
+    return itself.COMMANDS
+
+
+def _keys_values() -> Adders:
+    from raftpi.cli.arguments import keys_values
+
+    return keys_values.COMMANDS
+
+
+def _locks() -> Adders:
+    from raftpi.cli.arguments import locks
+
+    return locks.COMMANDS
+
+
+def _this_computer() -> Adders:
+    from raftpi.cli.arguments import this_computer
+
+    return this_computer.COMMANDS
+
+
+# The commands in the order in which `raftpi --help` lists them, and what imports the module
+# with their arguments. Only the module of the command that is used is imported.
 MODULES = {
-    "demo": "this_computer",
-    "cluster": "this_computer",
-    "node": "board",
-    "web": "board",
-    "status": "cluster",
-    "put": "keys_values",
-    "get": "keys_values",
-    "delete": "keys_values",
-    "list": "keys_values",
-    "cas": "keys_values",
-    "txn": "keys_values",
-    "watch": "keys_values",
-    "export": "backups",
-    "import": "backups",
-    "backup": "backups",
-    "restore": "backups",
-    "lock": "locks",
-    "locks": "locks",
-    "transfer": "cluster",
-    "member": "cluster",
-    "discover": "cluster",
-    "upgrade": "cluster",
-    "chaos": "cluster",
-    "fsck": "data_directories",
-    "rejoin": "data_directories",
-    "recover": "data_directories",
-    "identify": "cluster",
-    "led": "board",
-    "doctor": "board",
-    "keys": "access",
-    "web-token": "access",
-    "sim": "algorithm",
-    "search": "algorithm",
-    "help": "itself",
-    "version": "itself",
-    "completion": "itself",
+    "demo": _this_computer,
+    "cluster": _this_computer,
+    "node": _board,
+    "web": _board,
+    "status": _cluster,
+    "put": _keys_values,
+    "get": _keys_values,
+    "delete": _keys_values,
+    "list": _keys_values,
+    "cas": _keys_values,
+    "txn": _keys_values,
+    "watch": _keys_values,
+    "export": _backups,
+    "import": _backups,
+    "backup": _backups,
+    "restore": _backups,
+    "lock": _locks,
+    "locks": _locks,
+    "transfer": _cluster,
+    "member": _cluster,
+    "discover": _cluster,
+    "upgrade": _cluster,
+    "chaos": _cluster,
+    "fsck": _data_directories,
+    "rejoin": _data_directories,
+    "recover": _data_directories,
+    "identify": _cluster,
+    "led": _board,
+    "doctor": _board,
+    "keys": _access,
+    "web-token": _access,
+    "sim": _algorithm,
+    "search": _algorithm,
+    "help": _itself,
+    "version": _itself,
+    "completion": _itself,
 }
 ALIASES = {"del": "delete"}
 DEFAULTS = {
@@ -132,8 +195,8 @@ def _add_commands(parser: Parser, name: str = "") -> None:
 
     Each subparser takes about a millisecond on a fast machine.
     """
-    commands = parser.add_subparsers(title="commands", metavar="COMMAND", prog=parser.prog)
+    commands = parser.add_commands("commands", "COMMAND", required=False)
     name = ALIASES.get(name, name)
     for one in [name] if name in MODULES else MODULES:
-        module = import_module(f"{__name__}.{MODULES[one]}")
-        getattr(module, "add_" + one.replace("-", "_"))(commands)
+        adders = MODULES[one]()
+        adders[one](commands)

@@ -1,19 +1,16 @@
 """The arguments of the commands for the keys of boards and clients, and for HTTP tokens."""
 
 import argparse
-from typing import TYPE_CHECKING
 
+from raftpi.cli import run
 from raftpi.cli.arguments.board import add_board_config
 from raftpi.cli.parser import (
-    HelpFormatter,
+    Commands,
     Parser,
+    Run,
     add_printing,
     bare_command,
 )
-
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
-
 
 KEYS = """\
 Create and show the keys of boards and clients. A key file is secret and should stay where it was
@@ -33,26 +30,24 @@ examples:
   raftpi keys show /etc/raftpi/trusted.toml"""
 
 
-def add_keys(commands: "Commands") -> None:
+def add_keys(commands: Commands) -> None:
     keys = commands.add_parser(
         "keys",
         help="create and show the keys of boards and clients",
         description=KEYS,
         epilog=KEYS_EXAMPLES,
-        formatter_class=HelpFormatter,
-        allow_abbrev=False,
     )
-    actions = keys.add_subparsers(title="actions", metavar="ACTION", required=True)
+    actions = keys.add_commands("actions", "ACTION")
     _add_keys_new(actions)
     _add_keys_switch(actions)
     _add_keys_make(actions)
     _add_keys_show(actions)
 
 
-def _add_keys_new(actions: "Commands") -> None:
+def _add_keys_new(actions: Commands) -> None:
     text = "create one key and print its public key; an existing file is kept"
     example = "sudo raftpi keys new /etc/raftpi/client.key --owner root:raftpi --mode 0640"
-    new = _keys_action(actions, "new", text, example)
+    new = _keys_action(actions, "new", text, example, run.keys_new)
     new.add_argument("file", metavar="FILE")
     new.add_argument("--owner", metavar="USER[:GROUP]", help="owner of the file (default: you)")
     new.add_argument(
@@ -69,20 +64,24 @@ def _add_keys_new(actions: "Commands") -> None:
     )
 
 
-def _add_keys_switch(actions: "Commands") -> None:
+def _add_keys_switch(actions: Commands) -> None:
     text = "replace the key of a board by the one that `keys new --next` has created"
     switch = _keys_action(
-        actions, "switch", text, "sudo raftpi keys switch /etc/raftpi/keys/node.key"
+        actions,
+        "switch",
+        text,
+        "sudo raftpi keys switch /etc/raftpi/keys/node.key",
+        run.keys_switch,
     )
     switch.description = KEYS_SWITCH
     switch.add_argument("file", metavar="FILE")
     switch.add_argument("--back", action="store_true", help="use the old key again")
 
 
-def _add_keys_make(actions: "Commands") -> None:
+def _add_keys_make(actions: Commands) -> None:
     text = "create all keys of a cluster in one directory; existing keys are kept"
     example = "raftpi keys make cluster-keys --config raftpi.toml --admin anna --client dashboard"
-    make = _keys_action(actions, "make", text, example)
+    make = _keys_action(actions, "make", text, example, run.keys_make)
     make.description = KEYS_MAKE
     make.add_argument("directory", metavar="DIR")
     make.add_argument(
@@ -104,14 +103,14 @@ def _add_keys_make(actions: "Commands") -> None:
         )
 
 
-def _add_keys_show(actions: "Commands") -> None:
+def _add_keys_show(actions: Commands) -> None:
     text = "print public keys: of key files, of a trusted.toml, or of all files in a directory"
-    show = _keys_action(actions, "show", text, "raftpi keys show /etc/raftpi")
+    show = _keys_action(actions, "show", text, "raftpi keys show /etc/raftpi", run.keys_show)
     show.add_argument("paths", metavar="PATH", nargs="+")
 
 
-def _keys_action(actions: "Commands", name: str, text: str, example: str) -> Parser:
-    parser = bare_command(actions, name, text, example, "keys", name)
+def _keys_action(actions: Commands, name: str, text: str, example: str, function: Run) -> Parser:
+    parser = bare_command(actions, name, text, example, function)
     add_printing(parser)
     return parser
 
@@ -127,10 +126,10 @@ def _key_mode(text: str) -> int:
     return mode
 
 
-def add_web_token(commands: "Commands") -> None:
+def add_web_token(commands: Commands) -> None:
     text = "create an HTTP access token (shown once)"
     example = "sudo raftpi web-token anna --admin"
-    token = bare_command(commands, "web-token", text, example, "keys", "web_token")
+    token = bare_command(commands, "web-token", text, example, run.web_token)
     token.add_argument(
         "name", metavar="NAME", help="name of the user; replaces the user's earlier token"
     )
@@ -142,9 +141,12 @@ def add_web_token(commands: "Commands") -> None:
     token.add_argument(
         "--remove", action="store_true", help="delete the user's token; takes effect at once"
     )
-    where = token.add_mutually_exclusive_group()
+    where = token.add_alternatives()
     add_board_config(where)
     where.add_argument(
         "--file", metavar="FILE", help="token file (default: `tokens` in [web] of the raftpi.toml)"
     )
     add_printing(token)
+
+
+COMMANDS = {"keys": add_keys, "web-token": add_web_token}

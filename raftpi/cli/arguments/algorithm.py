@@ -1,16 +1,7 @@
 """The arguments of the commands that test the algorithm."""
 
-from typing import TYPE_CHECKING
-
-from raftpi.cli.parser import (
-    bare_command,
-    seconds,
-    whole,
-)
-
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
-
+from raftpi.cli import run
+from raftpi.cli.parser import Commands, bare_command, seconds, whole
 
 SIM_EXAMPLE = (
     "raftpi sim --seed 1\n"
@@ -21,13 +12,13 @@ SIM_EXAMPLE = (
 )
 
 
-def add_sim(commands: "Commands") -> None:
+def add_sim(commands: Commands) -> None:
     text = "simulate clusters with random faults and check that Raft's guarantees hold"
-    sim = bare_command(commands, "sim", text, SIM_EXAMPLE, "sim", "sim")
-    which = sim.add_mutually_exclusive_group()
+    sim = bare_command(commands, "sim", text, SIM_EXAMPLE, run.sim)
+    which = sim.add_alternatives()
     which.add_argument("--seed", type=whole, metavar="N", help="run this seed and print its trace")
     which.add_argument("--seeds", type=whole, metavar="COUNT", help="run many seeds in parallel")
-    output = sim.add_mutually_exclusive_group()
+    output = sim.add_alternatives()
     output.add_argument(
         "--verbose", action="store_true", help="also print every message and request"
     )
@@ -86,9 +77,9 @@ SEARCH_EXAMPLE = (
 )
 
 
-def add_search(commands: "Commands") -> None:
+def add_search(commands: Commands) -> None:
     text = "try all possible orders of events and check that Raft's guarantees hold"
-    search = bare_command(commands, "search", text, SEARCH_EXAMPLE, "search", "search")
+    search = bare_command(commands, "search", text, SEARCH_EXAMPLE, run.search)
     search.add_argument(
         "names",
         metavar="NAME",
@@ -119,3 +110,6 @@ def add_search(commands: "Commands") -> None:
     search.add_argument(
         "--record", metavar="FILE", help="save the events that led to a violation, as JSON"
     )
+
+
+COMMANDS = {"sim": add_sim, "search": add_search}

@@ -1,16 +1,9 @@
 """The arguments of the commands that save all keys in files, and read them back."""
 
-from typing import TYPE_CHECKING
-
+from raftpi.cli import run
 from raftpi.cli.arguments.data_directories import add_bounds
 from raftpi.cli.arguments.keys_values import add_stale
-from raftpi.cli.parser import add_node_id, command, whole
-
-if TYPE_CHECKING:
-    from argparse import ArgumentParser
-
-    from raftpi.cli.parser import Commands
-
+from raftpi.cli.parser import Commands, Parser, add_node_id, command, whole
 
 BACKUP = """\
 Save all keys in a file, as they are at one moment, while programs go on writing. The file is
@@ -25,9 +18,9 @@ raftpi backup keys.jsonl.gz            compressed, because of the name
   raftpi backup - | ssh nas 'cat > raftpi.jsonl'"""
 
 
-def add_backup(commands: "Commands") -> None:
+def add_backup(commands: Commands) -> None:
     text = "save all keys in a file"
-    backup = command(commands, "backup", text, BACKUP_EXAMPLE, "backup", "backup")
+    backup = command(commands, "backup", text, BACKUP_EXAMPLE, run.backup)
     backup.description = BACKUP
     backup.add_argument(
         "file", metavar="FILE", nargs="?", help="a file or a directory; - is standard output"
@@ -53,9 +46,9 @@ sudo raftpi restore keys.jsonl.gz --start
   raftpi restore keys.jsonl.gz 1 --dir raftpi-cluster"""
 
 
-def add_restore(commands: "Commands") -> None:
+def add_restore(commands: Commands) -> None:
     text = "make a new cluster from a backup, or write some of its keys"
-    restore = command(commands, "restore", text, RESTORE_EXAMPLE, "restore", "restore")
+    restore = command(commands, "restore", text, RESTORE_EXAMPLE, run.restore)
     restore.description = RESTORE
     restore.add_argument("file", metavar="FILE", help="a backup; - is standard input")
     add_node_id(restore, "?", "only for a cluster on this computer: the node, like 1 or pi1")
@@ -90,9 +83,9 @@ raftpi export room/ > room.jsonl
   sudo raftpi export --directory /var/lib/raftpi > keys.jsonl"""
 
 
-def add_export(commands: "Commands") -> None:
+def add_export(commands: Commands) -> None:
     text = "print keys as lines of JSON, for other tools"
-    export = command(commands, "export", text, EXPORT_EXAMPLE, "backup", "export")
+    export = command(commands, "export", text, EXPORT_EXAMPLE, run.export)
     export.takes_values = True
     export.description = EXPORT
     export.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all keys")
@@ -123,9 +116,9 @@ raftpi import room.jsonl             with lines like these:
   {"key": "photo", "value_base64": "/9j/4AAQ"}"""
 
 
-def add_import(commands: "Commands") -> None:
+def add_import(commands: Commands) -> None:
     text = "write keys from lines of JSON"
-    parser = command(commands, "import", text, IMPORT_EXAMPLE, "import_keys", "import_keys")
+    parser = command(commands, "import", text, IMPORT_EXAMPLE, run.import_keys)
     parser.description = IMPORT
     parser.add_argument(
         "file", metavar="FILE", nargs="?", default="-", help="default: standard input"
@@ -138,9 +131,17 @@ def add_import(commands: "Commands") -> None:
     _add_skip_damaged(parser)
 
 
-def _add_skip_damaged(parser: "ArgumentParser") -> None:
+def _add_skip_damaged(parser: Parser) -> None:
     parser.add_argument(
         "--skip-damaged",
         action="store_true",
         help="use the keys that can be read in a damaged file, and say what is skipped",
     )
+
+
+COMMANDS = {
+    "backup": add_backup,
+    "restore": add_restore,
+    "export": add_export,
+    "import": add_import,
+}

@@ -1,31 +1,23 @@
 """The arguments of the commands that run or check the services of one board."""
 
-import argparse
-from typing import TYPE_CHECKING
-
-from raftpi.cli.parser import (
-    add_printing,
-    bare_command,
-)
+from raftpi.cli import run
+from raftpi.cli.parser import Commands, Group, Parser, add_printing, bare_command
 from raftpi.client.find_cluster import BOARD_CONFIG
 
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
 
-
-def add_node(commands: "Commands") -> None:
+def add_node(commands: Commands) -> None:
     text = "run the daemon of one board (started by systemd)"
     example = "raftpi node --config /etc/raftpi/raftpi.toml --check"
-    node = bare_command(commands, "node", text, example, "board", "node")
+    node = bare_command(commands, "node", text, example, run.node)
     node.add_argument("--config", metavar="FILE", required=True, help="raftpi.toml of this board")
     node.add_argument(
         "--check", action="store_true", help="only check the configuration, keys, data and ports"
     )
 
 
-def add_web(commands: "Commands") -> None:
+def add_web(commands: Commands) -> None:
     text = "run the HTTP gateway with the dashboard (started by systemd)"
-    web = bare_command(commands, "web", text, f"raftpi web --config {BOARD_CONFIG}", "board", "web")
+    web = bare_command(commands, "web", text, f"raftpi web --config {BOARD_CONFIG}", run.web)
     web.add_argument("--config", metavar="FILE", required=True, help="raftpi.toml of this board")
     web.add_argument(
         "--listen",
@@ -34,9 +26,9 @@ def add_web(commands: "Commands") -> None:
     )
 
 
-def add_led(commands: "Commands") -> None:
+def add_led(commands: Commands) -> None:
     text = "run the status LED of one board (started by systemd)"
-    led = bare_command(commands, "led", text, "raftpi led --self-test", "board", "led")
+    led = bare_command(commands, "led", text, "raftpi led --self-test", run.led)
     add_board_config(led)
     led.add_argument(
         "--self-test",
@@ -45,17 +37,20 @@ def add_led(commands: "Commands") -> None:
     )
 
 
-def add_doctor(commands: "Commands") -> None:
+def add_doctor(commands: Commands) -> None:
     text = "check this board and its configuration, and suggest improvements"
-    doctor = bare_command(commands, "doctor", text, "sudo raftpi doctor", "board", "doctor")
+    doctor = bare_command(commands, "doctor", text, "sudo raftpi doctor", run.doctor)
     add_board_config(doctor)
     add_printing(doctor)
 
 
-def add_board_config(parser: "argparse._ActionsContainer") -> None:
+def add_board_config(parser: Parser | Group) -> None:
     parser.add_argument(
         "--config",
         default=BOARD_CONFIG,
         metavar="FILE",
         help=f"raftpi.toml of this board (default: {BOARD_CONFIG})",
     )
+
+
+COMMANDS = {"node": add_node, "web": add_web, "led": add_led, "doctor": add_doctor}

@@ -1,20 +1,12 @@
 """The arguments of the commands that show or change the running cluster."""
 
-from typing import TYPE_CHECKING
-
-from raftpi.cli.parser import (
-    HelpFormatter,
-    command,
-    seconds,
-)
-
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
+from raftpi.cli import run
+from raftpi.cli.parser import Commands, command, seconds
 
 
-def add_status(commands: "Commands") -> None:
+def add_status(commands: Commands) -> None:
     text = "show the state of every node"
-    status = command(commands, "status", text, "raftpi status --watch", "status", "status")
+    status = command(commands, "status", text, "raftpi status --watch", run.status)
     status.add_argument("--watch", action="store_true", help="repeat until Ctrl-C")
     status.add_argument(
         "--wear",
@@ -30,9 +22,9 @@ def add_status(commands: "Commands") -> None:
     )
 
 
-def add_transfer(commands: "Commands") -> None:
+def add_transfer(commands: Commands) -> None:
     text = "transfer leadership to another node"
-    transfer = command(commands, "transfer", text, "raftpi transfer pi2", "member", "transfer")
+    transfer = command(commands, "transfer", text, "raftpi transfer pi2", run.transfer)
     transfer.add_argument(
         "node",
         metavar="NODE",
@@ -41,7 +33,7 @@ def add_transfer(commands: "Commands") -> None:
     )
 
 
-def add_member(commands: "Commands") -> None:
+def add_member(commands: Commands) -> None:
     text = "list, add, remove, promote or replace members of the cluster"
     member = commands.add_parser(
         "member",
@@ -49,12 +41,10 @@ def add_member(commands: "Commands") -> None:
         description=text,
         epilog="examples:\n  raftpi member list\n  raftpi member add pi4\n"
         "  raftpi member replace pi2\n  raftpi member remove pi3",
-        formatter_class=HelpFormatter,
-        allow_abbrev=False,
     )
-    actions = member.add_subparsers(title="actions", metavar="ACTION", required=True)
+    actions = member.add_commands("actions", "ACTION")
     text = "list all members, with and without a vote"
-    command(actions, "list", text, "raftpi member list", "member", "show")
+    command(actions, "list", text, "raftpi member list", run.member_show)
     for name, meaning in (
         ("add", "add a node; it gets a vote when it has received all data"),
         ("remove", "remove a member permanently"),
@@ -62,7 +52,7 @@ def add_member(commands: "Commands") -> None:
         ("replace", "replace a member whose board has a new, empty data directory"),
     ):
         example = f"raftpi member {name} pi4"
-        verb = command(actions, name, meaning, example, "member", "change")
+        verb = command(actions, name, meaning, example, run.member_change)
         verb.set_defaults(verb=name)
         verb.add_argument("node", metavar="NODE", help="id or name of the node")
         if name in ("remove", "promote"):
@@ -85,9 +75,9 @@ configuration of the cluster. New boards are shown with the next step to add the
 trusted by themselves."""
 
 
-def add_discover(commands: "Commands") -> None:
+def add_discover(commands: Commands) -> None:
     text = "list the boards in this network, and how to add new ones"
-    discover = command(commands, "discover", text, "raftpi discover", "discover", "discover")
+    discover = command(commands, "discover", text, "raftpi discover", run.discover)
     discover.description = DISCOVER
 
 
@@ -96,25 +86,23 @@ After an upgrade, the cluster uses new features only when this is allowed, becau
 cannot read them. Afterwards no board can go back to an older release."""
 
 
-def add_upgrade(commands: "Commands") -> None:
+def add_upgrade(commands: Commands) -> None:
     upgrade = commands.add_parser(
         "upgrade",
         help="allow the features of a new release, when all boards have it",
         description=UPGRADE,
         epilog="examples:\n  raftpi upgrade status\n  raftpi upgrade finish",
-        formatter_class=HelpFormatter,
-        allow_abbrev=False,
     )
-    actions = upgrade.add_subparsers(title="actions", metavar="ACTION", required=True)
+    actions = upgrade.add_commands("actions", "ACTION")
     text = "show which features each board knows"
-    command(actions, "status", text, "raftpi upgrade status", "upgrade", "status")
+    command(actions, "status", text, "raftpi upgrade status", run.upgrade_status)
     text = "allow the features that all boards know"
-    command(actions, "finish", text, "raftpi upgrade finish", "upgrade", "finish")
+    command(actions, "finish", text, "raftpi upgrade finish", run.upgrade_finish)
 
 
-def add_identify(commands: "Commands") -> None:
+def add_identify(commands: Commands) -> None:
     text = "flash the status LED of a board white, to find the board"
-    identify = command(commands, "identify", text, "raftpi identify pi2", "member", "identify")
+    identify = command(commands, "identify", text, "raftpi identify pi2", run.identify)
     identify.add_argument("node", metavar="NODE", help="id or name of the node")
     identify.add_argument(
         "--for",
@@ -126,7 +114,7 @@ def add_identify(commands: "Commands") -> None:
     )
 
 
-def add_chaos(commands: "Commands") -> None:
+def add_chaos(commands: Commands) -> None:
     text = "inject a fault for a limited time and report the effect"
     example = (
         "raftpi chaos                                       list all drills\n"
@@ -134,7 +122,7 @@ def add_chaos(commands: "Commands") -> None:
         "  raftpi chaos kill pi2 --for 10 --watchdog off\n"
         "  raftpi chaos partition 1,2/3 --report partition.svg"
     )
-    chaos = command(commands, "chaos", text, example, "chaos", "chaos")
+    chaos = command(commands, "chaos", text, example, run.chaos)
     chaos.add_argument(
         "drill", metavar="DRILL", nargs="?", help="the kind of fault (default: list all)"
     )
@@ -166,3 +154,14 @@ def add_chaos(commands: "Commands") -> None:
     chaos.add_argument(
         "--report", metavar="FILE", help="save the result as FILE.json, or as a chart in FILE.svg"
     )
+
+
+COMMANDS = {
+    "status": add_status,
+    "transfer": add_transfer,
+    "member": add_member,
+    "discover": add_discover,
+    "upgrade": add_upgrade,
+    "identify": add_identify,
+    "chaos": add_chaos,
+}

@@ -1,9 +1,11 @@
 """The arguments of the commands that repair or replace a data directory."""
 
 import argparse
-from typing import TYPE_CHECKING
 
+from raftpi.cli import run
 from raftpi.cli.parser import (
+    Commands,
+    Parser,
     add_key,
     add_node_id,
     add_printing,
@@ -13,10 +15,6 @@ from raftpi.cli.parser import (
 )
 from raftpi.client.find_cluster import BOARD_CONFIG
 
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands, Parser
-
-
 FSCK = """\
 Read a data directory, and report all damage and how to repair it. Without --repair nothing is
 changed.
@@ -25,13 +23,13 @@ exit codes: 0 no damage, 12 damage, 11 not a data directory or in use, 13 the di
 15 written by a newer version of raftpi"""
 
 
-def add_fsck(commands: "Commands") -> None:
+def add_fsck(commands: Commands) -> None:
     text = "check a data directory for damage, and repair it"
     example = (
         "sudo raftpi fsck /var/lib/raftpi\n"
         "  sudo raftpi fsck --repair --from pi2.local:7201 /var/lib/raftpi"
     )
-    fsck = bare_command(commands, "fsck", text, example, "fsck", "fsck")
+    fsck = bare_command(commands, "fsck", text, example, run.fsck)
     fsck.description = FSCK
     fsck.add_argument("directory", metavar="DIR", help="data directory, like /var/lib/raftpi")
     fsck.add_argument(
@@ -61,14 +59,14 @@ saved in set-aside-N. The other boards join with `sudo raftpi rejoin --force --s
 repeat the command if it was interrupted."""
 
 
-def add_recover(commands: "Commands") -> None:
+def add_recover(commands: Commands) -> None:
     text = "make a new cluster if the majority is lost for good"
     example = (
         "sudo raftpi recover\n"
         "  sudo raftpi recover --new-cluster --lost pi2 pi3\n"
         "  raftpi recover 1 --dir raftpi-cluster --new-cluster --lost pi2 pi3"
     )
-    recover = bare_command(commands, "recover", text, example, "recover", "recover")
+    recover = bare_command(commands, "recover", text, example, run.recover)
     recover.description = RECOVER
     recover.add_argument(
         "places",
@@ -99,7 +97,7 @@ def add_recover(commands: "Commands") -> None:
     add_printing(recover)
 
 
-def add_bounds(parser: "Parser") -> None:
+def add_bounds(parser: Parser) -> None:
     """Add what an operator may know of the earlier cluster, beside its files.
 
     Of a repeated option the highest value counts.
@@ -136,10 +134,10 @@ this node has is then lost. If no majority is left, the cluster stops for good; 
 this, they create a new, empty cluster"""
 
 
-def add_rejoin(commands: "Commands") -> None:
+def add_rejoin(commands: Commands) -> None:
     text = "replace a damaged data directory and rejoin the cluster"
     example = "sudo raftpi rejoin --start\n  raftpi rejoin 2 --dir raftpi-cluster --start"
-    rejoin = bare_command(commands, "rejoin", text, example, "rejoin", "rejoin")
+    rejoin = bare_command(commands, "rejoin", text, example, run.rejoin)
     rejoin.description = REJOIN
     add_node_id(rejoin, "?", "only for a cluster on this computer: the node, like 1 or pi1")
     _add_place(rejoin)
@@ -149,7 +147,7 @@ def add_rejoin(commands: "Commands") -> None:
     add_printing(rejoin)
 
 
-def _add_place(parser: "Parser") -> None:
+def _add_place(parser: Parser) -> None:
     """Add the options that say to which node a data directory belongs."""
     parser.add_argument(
         "--config",
@@ -164,3 +162,6 @@ def _add_place(parser: "Parser") -> None:
         help="directory of a cluster on this computer; ID is one of its nodes "
         "(default: RAFTPI_DIR or ./raftpi-cluster)",
     )
+
+
+COMMANDS = {"fsck": add_fsck, "recover": add_recover, "rejoin": add_rejoin}

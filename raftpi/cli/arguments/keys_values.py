@@ -1,36 +1,27 @@
 """The arguments of the commands that read and write keys."""
 
-from typing import TYPE_CHECKING
-
+from raftpi.cli import run
 from raftpi.cli.arguments import ALIASES
-from raftpi.cli.parser import (
-    Parser,
-    command,
-    seconds,
-    whole,
-)
-
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
+from raftpi.cli.parser import Commands, Parser, Run, command, seconds, whole
 
 
 def _kv_command(
-    commands: "Commands", name: str, text: str, example: str, function: str, *aliases: str
+    commands: Commands, name: str, text: str, example: str, function: Run, *aliases: str
 ) -> Parser:
     """Add a subcommand whose arguments are keys and values."""
-    parser = command(commands, name, text, example, "kv", function, aliases=aliases)
+    parser = command(commands, name, text, example, function, aliases=aliases)
     parser.takes_values = True
     return parser
 
 
-def add_put(commands: "Commands") -> None:
+def add_put(commands: Commands) -> None:
     text = "set the value of a key"
     example = (
         "raftpi put temperature 72.5\n"
         "  raftpi put photo - < photo.jpg\n"
         "  raftpi put sensors/attic 21.5 --ttl 30s"
     )
-    put = _kv_command(commands, "put", text, example, "put")
+    put = _kv_command(commands, "put", text, example, run.put)
     put.add_argument("key", metavar="KEY")
     put.add_argument("value", metavar="VALUE", help="the value; - reads it from standard input")
     put.add_argument(
@@ -42,9 +33,9 @@ def add_put(commands: "Commands") -> None:
     )
 
 
-def add_get(commands: "Commands") -> None:
+def add_get(commands: Commands) -> None:
     text = "print the value of a key"
-    get = _kv_command(commands, "get", text, "raftpi get photo > photo.jpg", "get")
+    get = _kv_command(commands, "get", text, "raftpi get photo > photo.jpg", run.get)
     get.add_argument("key", metavar="KEY")
     get.add_argument(
         "--prefix",
@@ -55,18 +46,18 @@ def add_get(commands: "Commands") -> None:
     add_stale(get)
 
 
-def add_delete(commands: "Commands") -> None:
+def add_delete(commands: Commands) -> None:
     aliases = [alias for alias, name in ALIASES.items() if name == "delete"]
     text = "delete a key, or all that start with a prefix"
     example = "raftpi delete photo\n  raftpi delete --prefix room/"
-    delete = _kv_command(commands, "delete", text, example, "delete", *aliases)
+    delete = _kv_command(commands, "delete", text, example, run.delete, *aliases)
     delete.add_argument("key", metavar="KEY")
     delete.add_argument("--prefix", action="store_true", help="delete all keys that start with KEY")
 
 
-def add_list(commands: "Commands") -> None:
+def add_list(commands: Commands) -> None:
     text = "print all keys that start with PREFIX, with their values"
-    listing = _kv_command(commands, "list", text, "raftpi list room/", "list_prefix")
+    listing = _kv_command(commands, "list", text, "raftpi list room/", run.list_prefix)
     listing.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all")
     _add_keys_only(listing, "")
     add_stale(listing)
@@ -87,10 +78,10 @@ def add_stale(parser: Parser) -> None:
     )
 
 
-def add_cas(commands: "Commands") -> None:
+def add_cas(commands: Commands) -> None:
     text = "compare and swap: set a key only if its value is OLD"
     example = "raftpi cas heating off on\n  raftpi cas captain --absent pi1"
-    cas = _kv_command(commands, "cas", text, example, "cas")
+    cas = _kv_command(commands, "cas", text, example, run.cas)
     cas.add_argument("key", metavar="KEY")
     cas.add_argument(
         "--absent", action="store_true", help="set it only if it does not exist; without OLD"
@@ -119,9 +110,9 @@ raftpi txn < heating.json             with this file:
                   {"op": "set", "key": "changed-by", "value": "pi1"}]}"""
 
 
-def add_txn(commands: "Commands") -> None:
+def add_txn(commands: Commands) -> None:
     text = "run several operations if all conditions hold, or else none"
-    txn = command(commands, "txn", text, TXN_EXAMPLE, "kv", "txn")
+    txn = command(commands, "txn", text, TXN_EXAMPLE, run.txn)
     txn.description = TXN
 
 
@@ -146,9 +137,9 @@ RAFTPI_CHANGED_KEY, RAFTPI_CHANGED_VALUE and RAFTPI_CHANGED_REVISION the rest. S
 the change as JSON. When the watch ends, so do all processes that COMMAND has started"""
 
 
-def add_watch(commands: "Commands") -> None:
+def add_watch(commands: Commands) -> None:
     text = "print changes of keys as they happen"
-    watch = command(commands, "watch", text, WATCH_EXAMPLE, "watch", "watch")
+    watch = command(commands, "watch", text, WATCH_EXAMPLE, run.watch)
     watch.takes_values = True
     watch.description = WATCH
     watch.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="default: all keys")
@@ -165,3 +156,14 @@ def add_watch(commands: "Commands") -> None:
         "(default: only new changes)",
     )
     watch.add_argument("--exec", dest="program", metavar="COMMAND", help=EXEC)
+
+
+COMMANDS = {
+    "put": add_put,
+    "get": add_get,
+    "delete": add_delete,
+    "list": add_list,
+    "cas": add_cas,
+    "txn": add_txn,
+    "watch": add_watch,
+}

@@ -1,8 +1,8 @@
 """The arguments of the commands for locks."""
 
-from typing import TYPE_CHECKING
-
+from raftpi.cli import run
 from raftpi.cli.parser import (
+    Commands,
     add_cluster_options,
     add_timeout,
     bare_command,
@@ -10,10 +10,6 @@ from raftpi.cli.parser import (
     seconds,
     seconds_or_0,
 )
-
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
-
 
 LOCK = """\
 Wait until this program holds the lock NAME, and run COMMAND as long as it does. So COMMAND runs on
@@ -32,9 +28,9 @@ raftpi lock heater python3 heater.py
   raftpi lock --wait 0 backup ./backup.sh --all"""
 
 
-def add_lock(commands: "Commands") -> None:
+def add_lock(commands: Commands) -> None:
     text = "run a program while holding a lock: on one board only"
-    lock = bare_command(commands, "lock", text, LOCK_EXAMPLE, "lock", "lock")
+    lock = bare_command(commands, "lock", text, LOCK_EXAMPLE, run.lock)
     lock.takes_program = True
     lock.description = LOCK
     lock.add_argument("name", metavar="NAME")
@@ -60,9 +56,9 @@ def add_lock(commands: "Commands") -> None:
     add_timeout(lock)
 
 
-def add_locks(commands: "Commands") -> None:
+def add_locks(commands: Commands) -> None:
     text = "print who holds which lock, and how many wait for it"
-    locks = command(commands, "locks", text, "raftpi locks", "lock", "locks")
+    locks = command(commands, "locks", text, "raftpi locks", run.locks)
     locks.takes_values = True
     locks.add_argument(
         "prefix", metavar="PREFIX", nargs="?", default="", help="only locks that start with PREFIX"
@@ -73,3 +69,6 @@ def add_locks(commands: "Commands") -> None:
         help="after a restore or recovery: grant locks now. Stop all programs first that may still "
         "hold a lock of the old cluster",
     )
+
+
+COMMANDS = {"lock": add_lock, "locks": add_locks}

@@ -1,9 +1,8 @@
 """The arguments of the commands that run a cluster on this computer."""
 
-from typing import TYPE_CHECKING
-
+from raftpi.cli import run
 from raftpi.cli.parser import (
-    HelpFormatter,
+    Commands,
     Parser,
     add_node_id,
     bare_command,
@@ -11,13 +10,10 @@ from raftpi.cli.parser import (
     whole,
 )
 
-if TYPE_CHECKING:
-    from raftpi.cli.parser import Commands
 
-
-def add_demo(commands: "Commands") -> None:
+def add_demo(commands: Commands) -> None:
     text = "run a cluster on this computer and show it in the terminal"
-    demo = bare_command(commands, "demo", text, "raftpi demo --nodes 5", "board", "demo")
+    demo = bare_command(commands, "demo", text, "raftpi demo --nodes 5", run.demo)
     demo.add_argument(
         "--nodes", type=whole, metavar="N", help="number of nodes, 1 to 9 (default: 3)"
     )
@@ -28,7 +24,7 @@ def add_demo(commands: "Commands") -> None:
     _add_no_web(demo)
 
 
-def add_cluster(commands: "Commands") -> None:
+def add_cluster(commands: Commands) -> None:
     text = "run a cluster on this computer, in the background"
     cluster = commands.add_parser(
         "cluster",
@@ -36,12 +32,10 @@ def add_cluster(commands: "Commands") -> None:
         description=text,
         epilog="examples:\n  raftpi cluster start --nodes 5 --dir /tmp/five\n"
         "  raftpi cluster kill 1\n  raftpi cluster start 1\n  raftpi cluster clean",
-        formatter_class=HelpFormatter,
-        allow_abbrev=False,
     )
-    actions = cluster.add_subparsers(title="actions", metavar="ACTION", required=True)
+    actions = cluster.add_commands("actions", "ACTION")
     text = "start all nodes and wait for a leader, or start one node and wait until it answers"
-    start = cluster_action(actions, "start", text)
+    start = cluster_action(actions, "start", text, run.cluster_start)
     add_node_id(start, "?")
     start.add_argument(
         "--nodes", type=whole, metavar="N", help="number of nodes, 1 to 9 (default: 3)"
@@ -62,8 +56,8 @@ def add_cluster(commands: "Commands") -> None:
         choices=("wired", "wifi", "slow"),
         help="heartbeat and election timeouts (default: wired)",
     )
-    cluster_action(actions, "status", "show the nodes and their processes")
-    logs = cluster_action(actions, "logs", "print the log output of the daemons")
+    cluster_action(actions, "status", "show the nodes and their processes", run.cluster_status)
+    logs = cluster_action(actions, "logs", "print the log output of the daemons", run.cluster_logs)
     add_node_id(logs, "?")
     logs.add_argument(
         "-n",
@@ -76,11 +70,15 @@ def add_cluster(commands: "Commands") -> None:
     logs.add_argument(
         "-f", dest="follow", action="store_true", help="also print new lines, until Ctrl-C"
     )
-    kill = cluster_action(actions, "kill", "kill the daemon of one node (SIGKILL)")
+    kill = cluster_action(
+        actions, "kill", "kill the daemon of one node (SIGKILL)", run.cluster_kill
+    )
     add_node_id(kill, None)
-    stop = cluster_action(actions, "stop", "stop all nodes, or one (SIGTERM)")
+    stop = cluster_action(actions, "stop", "stop all nodes, or one (SIGTERM)", run.cluster_stop)
     add_node_id(stop, "?")
-    cluster_action(actions, "clean", "stop all nodes and delete the cluster with its data")
+    cluster_action(
+        actions, "clean", "stop all nodes and delete the cluster with its data", run.cluster_clean
+    )
 
 
 def _add_no_web(parser: Parser) -> None:
@@ -90,3 +88,6 @@ def _add_no_web(parser: Parser) -> None:
         action="store_false",
         help="start no dashboards (by default node N has one on port 8000+N)",
     )
+
+
+COMMANDS = {"demo": add_demo, "cluster": add_cluster}

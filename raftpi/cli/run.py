@@ -1,0 +1,282 @@
+"""The function that runs each subcommand: it takes the arguments and returns the exit code.
+
+Each imports its module only when it is called, because the command must start quickly.
+"""
+
+from argparse import Namespace
+
+
+def backup(arguments: Namespace) -> int:
+    from raftpi.cli.backup import backup
+
+    return backup(arguments)
+
+
+def export(arguments: Namespace) -> int:
+    from raftpi.cli.backup import export
+
+    return export(arguments)
+
+
+def demo(arguments: Namespace) -> int:
+    from raftpi.cli.board import demo
+
+    return demo(arguments)
+
+
+def doctor(arguments: Namespace) -> int:
+    from raftpi.cli.board import doctor
+
+    return doctor(arguments)
+
+
+def led(arguments: Namespace) -> int:
+    from raftpi.cli.board import led
+
+    return led(arguments)
+
+
+def node(arguments: Namespace) -> int:
+    from raftpi.cli.board import node
+
+    return node(arguments)
+
+
+def web(arguments: Namespace) -> int:
+    from raftpi.cli.board import web
+
+    return web(arguments)
+
+
+def chaos(arguments: Namespace) -> int:
+    from raftpi.cli.chaos import chaos
+
+    return chaos(arguments)
+
+
+def cluster_clean(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import clean
+
+    return clean(arguments)
+
+
+def cluster_kill(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import kill
+
+    return kill(arguments)
+
+
+def cluster_logs(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import logs
+
+    return logs(arguments)
+
+
+def cluster_start(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import start
+
+    return start(arguments)
+
+
+def cluster_status(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import status
+
+    return status(arguments)
+
+
+def cluster_stop(arguments: Namespace) -> int:
+    from raftpi.cli.cluster import stop
+
+    return stop(arguments)
+
+
+def completion(arguments: Namespace) -> int:
+    from raftpi.cli.completion import completion
+
+    return completion(arguments)
+
+
+def discover(arguments: Namespace) -> int:
+    from raftpi.cli.discover import discover
+
+    return discover(arguments)
+
+
+def fsck(arguments: Namespace) -> int:
+    from raftpi.cli.fsck import fsck
+
+    return fsck(arguments)
+
+
+def help_show(arguments: Namespace) -> int:
+    from raftpi.cli.help import show
+
+    return show(arguments)
+
+
+def version(arguments: Namespace) -> int:
+    from raftpi.cli.help import version
+
+    return version(arguments)
+
+
+def import_keys(arguments: Namespace) -> int:
+    from raftpi.cli.import_keys import import_keys
+
+    return import_keys(arguments)
+
+
+def keys_make(arguments: Namespace) -> int:
+    from raftpi.cli.keys import make
+
+    return make(arguments)
+
+
+def keys_new(arguments: Namespace) -> int:
+    from raftpi.cli.keys import new
+
+    return new(arguments)
+
+
+def keys_show(arguments: Namespace) -> int:
+    from raftpi.cli.keys import show
+
+    return show(arguments)
+
+
+def keys_switch(arguments: Namespace) -> int:
+    from raftpi.cli.keys import switch
+
+    return switch(arguments)
+
+
+def web_token(arguments: Namespace) -> int:
+    from raftpi.cli.keys import web_token
+
+    return web_token(arguments)
+
+
+def cas(arguments: Namespace) -> int:
+    from raftpi.cli.kv import cas
+
+    return cas(arguments)
+
+
+def delete(arguments: Namespace) -> int:
+    from raftpi.cli.kv import delete
+
+    return delete(arguments)
+
+
+def get(arguments: Namespace) -> int:
+    from raftpi.cli.kv import get
+
+    return get(arguments)
+
+
+def list_prefix(arguments: Namespace) -> int:
+    from raftpi.cli.kv import list_prefix
+
+    return list_prefix(arguments)
+
+
+def put(arguments: Namespace) -> int:
+    from raftpi.cli.kv import put
+
+    return put(arguments)
+
+
+def txn(arguments: Namespace) -> int:
+    from raftpi.cli.kv import txn
+
+    return txn(arguments)
+
+
+def lock(arguments: Namespace) -> int:
+    from raftpi.cli.lock import lock
+
+    return lock(arguments)
+
+
+def locks(arguments: Namespace) -> int:
+    from raftpi.cli.lock import locks
+
+    return locks(arguments)
+
+
+def member_change(arguments: Namespace) -> int:
+    from raftpi.cli.member import change
+
+    return change(arguments)
+
+
+def identify(arguments: Namespace) -> int:
+    from raftpi.cli.member import identify
+
+    return identify(arguments)
+
+
+def member_show(arguments: Namespace) -> int:
+    from raftpi.cli.member import show
+
+    return show(arguments)
+
+
+def transfer(arguments: Namespace) -> int:
+    from raftpi.cli.member import transfer
+
+    return transfer(arguments)
+
+
+def recover(arguments: Namespace) -> int:
+    from raftpi.cli.recover import recover
+
+    return recover(arguments)
+
+
+def rejoin(arguments: Namespace) -> int:
+    from raftpi.cli.rejoin import rejoin
+
+    return rejoin(arguments)
+
+
+def restore(arguments: Namespace) -> int:
+    from raftpi.cli.restore import restore
+
+    return restore(arguments)
+
+
+def search(arguments: Namespace) -> int:
+    from raftpi.cli.search import search
+
+    return search(arguments)
+
+
+def sim(arguments: Namespace) -> int:
+    from raftpi.cli.sim import sim
+
+    return sim(arguments)
+
+
+def status(arguments: Namespace) -> int:
+    from raftpi.cli.status import status
+
+    return status(arguments)
+
+
+def upgrade_finish(arguments: Namespace) -> int:
+    from raftpi.cli.upgrade import finish
+
+    return finish(arguments)
+
+
+def upgrade_status(arguments: Namespace) -> int:
+    from raftpi.cli.upgrade import status
+
+    return status(arguments)
+
+
+def watch(arguments: Namespace) -> int:
+    from raftpi.cli.watch import watch
+
+    return watch(arguments)
