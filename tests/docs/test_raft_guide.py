@@ -6,6 +6,7 @@ from typing import get_args
 import pytest
 
 from raftpi.raft.messages import Message
+from raftpi.verification.search.scenarios import DEPARTURES
 from tests import ROOT
 from tests.docs.raft_guide import PAGE, diagram, drawn
 from tests.docs.test_hardware_guide import anchor
@@ -22,6 +23,12 @@ def test_every_message_is_described_with_all_its_fields(kind: type) -> None:
     (row,) = [line for line in PAGE.read_text().splitlines() if f"| `{kind.__name__}` |" in line]
     named = row.split("|")[2].replace("`", "").split()
     assert named == [field.name for field in fields(kind) if field.name not in HEAD]
+
+
+def test_the_pairs_of_the_search_name_headings_of_the_page() -> None:
+    headings = {f"### {heading}" for heading, _ in DEPARTURES.values()}
+    assert len(headings) == 8  # as the manual says
+    assert headings <= set(PAGE.read_text().splitlines())
 
 
 def test_every_link_leads_to_a_file_and_to_a_heading_where_it_names_one() -> None:
