@@ -1,4 +1,4 @@
-"""A mutant is a bug of a real implementation, put into this one for the duration of a test."""
+"""A mutant is a bug that is put into the code for the duration of a test."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

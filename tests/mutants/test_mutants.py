@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.mutants import details, guide
+from tests.mutants import details, table
 from tests.mutants.catalogue import CATALOGUE
 from tests.mutants.caught import CAUGHT
 from tests.mutants.hunt import Catch, hunt_with_seeds, hunt_with_tests, seeds_for
@@ -57,5 +57,8 @@ def test_what_caught_a_mutant_still_does(name: str, catches: dict[str, Catch]) -
     assert by if CAUGHT[name].startswith(SEED) else by == CAUGHT[name]
 
 
-def test_the_table_in_the_guide_is_of_these() -> None:
-    assert guide.written() == guide.table(), "run: python -m tests.mutants.guide"
+def test_the_table_says_of_each_mutant_what_finds_it() -> None:
+    rows = table.table().splitlines()[2:]
+    assert len(rows) == len(CATALOGUE)
+    assert "| append acknowledged before the sync | D | the simulator |" in rows
+    assert "| real and pre-vote replies confused | S | `test_a_pre_vote_is_no_vote` |" in rows

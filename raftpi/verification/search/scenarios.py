@@ -26,7 +26,7 @@ HEARTBEATS = (Heartbeat,)
 
 
 class Size(Enum):
-    """How long it takes to visit every state. `make test` searches the quick scenarios."""
+    """How long it takes to visit every state. `make test-slow` searches the quick scenarios."""
 
     QUICK = "quick: seconds each"
     LARGE = "large: up to some minutes each"

@@ -1,12 +1,7 @@
-"""The table of mutants in docs/TESTING.md; `python -m tests.mutants.guide` updates it."""
+"""`python -m tests.mutants.table` prints all mutants, and what finds each."""
 
-from tests import ROOT
 from tests.mutants.catalogue import CATALOGUE
 from tests.mutants.caught import CAUGHT
-
-PAGE = ROOT / "docs" / "TESTING.md"
-BEGIN = "<!-- mutants: made by `python -m tests.mutants.guide`, checked by a test -->\n"
-END = "<!-- end of mutants -->"
 
 
 def table() -> str:
@@ -23,16 +18,5 @@ def _shown(catcher: str) -> str:
     return "the simulator" if catcher.startswith("seed ") else f"`{catcher.rpartition('::')[2]}`"
 
 
-def written() -> str:
-    """Return the table as it is on the page."""
-    return PAGE.read_text().partition(BEGIN)[2].partition(END)[0]
-
-
-def write() -> None:
-    """Update the table on the page."""
-    before, _, rest = PAGE.read_text().partition(BEGIN)
-    PAGE.write_text(before + BEGIN + table() + END + rest.partition(END)[2])
-
-
 if __name__ == "__main__":
-    write()
+    print(table(), end="")
