@@ -1,4 +1,4 @@
-"""systemd/heater.service: its program runs on one board, and then on another one."""
+"""examples/heater/heater.service: its program runs on one board, and then on another one."""
 
 import signal
 from collections.abc import Iterator

@@ -9,7 +9,7 @@ LAMP = UNITS / "raftpi-led.service"
 GATEWAY = UNITS / "raftpi-web.service"
 BACKUP = UNITS / "raftpi-backup.service"
 BACKUP_TIMER = UNITS / "raftpi-backup.timer"
-HEATER = UNITS / "heater.service"
+HEATER = UNITS.parent / "examples" / "heater" / "heater.service"
 SYSUSERS = UNITS / "raftpi.sysusers"
 TMPFILES = UNITS / "raftpi.tmpfiles"
 
