@@ -17,7 +17,7 @@ environment := PYTHON='$(PYTHON)' sh scripts/environment.sh '$(VENV)'
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-slow search images test-root test-boards test-gpio lint format coverage soak \
-    service greenhouse mutants bench bench-quick pictures playground wheel clean \
+    service greenhouse mutants bench bench-quick animation pictures playground wheel clean \
     bench-environment demo-environment test-environment \
     browser-environment proxy-environment metrics-environment ansible-environment conda-environment
 
@@ -106,7 +106,10 @@ bench: bench-environment ## Compare the speed with etcd and PySyncObj (an hour; 
 bench-quick: bench-environment ## Measure the two most important results (a minute)
 	@$(run) bench.quick
 
-pictures: browser-environment playground ## Update the pictures of the dashboard and the playground in docs/images
+animation: test-environment ## Record the README's animation of a pulled cable (15 seconds)
+	@$(run) tests.docs.cable_picture
+
+pictures: animation browser-environment playground ## Update the animation and the pictures of the dashboard and the playground in docs/images
 	@$(run) pytest -q tests/browser --pictures
 	@$(run) tests.playground.picture
 
