@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.local_cluster.processes import find_base_port
 from tests.wheel.built import copy_tree, run
 
 pytestmark = pytest.mark.slow
@@ -48,7 +47,7 @@ def test_the_commands_of_the_readme_a_watch_and_a_lock(tmp_path: Path) -> None:
     readme = (clone / "README.md").read_text()
     heading = "Run a cluster on your computer"
     (clone / "example.py").write_text(blocks(readme, heading, "python"))
-    commands = blocks(readme, heading, "sh").replace("7100", str(find_base_port(3)))
+    commands = blocks(readme, heading, "sh")
     *first, clean = commands.splitlines()
     assert clean.startswith("raftpi cluster clean")
     script = "\n".join(
