@@ -15,11 +15,11 @@
     - name: Let the other boards join it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: join
+        tasks_from: add_voters
       vars:
         raftpi_verb: add
 
     - name: Print what is left to do
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: recovered
+        tasks_from: recover_summary

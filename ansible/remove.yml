@@ -10,9 +10,9 @@
     - name: Take the vote of the board away and stop it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: remove
+        tasks_from: remove_member
 
     - name: Let the others forget its key and address
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: forget
+        tasks_from: forget_member

@@ -15,11 +15,11 @@
     - name: Let the other boards join it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: join
+        tasks_from: add_voters
       vars:
         raftpi_verb: add
 
     - name: Forget that the backup was restored
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: restored
+        tasks_from: restore_clean_up

@@ -21,11 +21,11 @@
     - name: Give boards their vote
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: join
+        tasks_from: add_voters
       when: raftpi_verb | default("") != ""
 
 - name: Change one board at a time, the leader last
-  hosts: "{{ groups['raftpi'] | raftpi_order(hostvars | default({})) }}"
+  hosts: "{{ groups['raftpi'] | raftpi_update_order(hostvars | default({})) }}"
   gather_facts: false
   become: true
   serial: 1
@@ -33,7 +33,7 @@
     - name: Change the board if it differs from the inventory
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: turn
+        tasks_from: rolling_update
 
 - name: Drop what is no longer needed, and print the result
   hosts: raftpi
@@ -43,7 +43,7 @@
     - name: Drop old keys and releases
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: finish
+        tasks_from: clean_up
 
     - name: Print the result
       ansible.builtin.include_role:

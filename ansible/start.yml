@@ -8,7 +8,7 @@
     - name: Start raftpi
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: resume
+        tasks_from: start
 
     - name: Print the result
       ansible.builtin.include_role:

@@ -9,13 +9,13 @@
     - name: Check the inventory
       ansible.builtin.include_role:
         name: "{{ role_directory }}"
-        tasks_from: inventory
+        tasks_from: check_inventory
         public: true
 
     - name: Set public keys as if the boards had reported them
       ansible.builtin.set_fact:
-        raftpi_node_public: "{{ ('n' ~ raftpi_me.id) * 20 }}"
-        raftpi_client_public: "{{ ('c' ~ raftpi_me.id) * 20 }}"
+        raftpi_node_public: "{{ ('n' ~ raftpi_own_member.id) * 20 }}"
+        raftpi_client_public: "{{ ('c' ~ raftpi_own_member.id) * 20 }}"
 
     - name: Render
       ansible.builtin.template:

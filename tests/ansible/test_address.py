@@ -57,46 +57,46 @@ def test_an_address_without_an_interface_is_an_error(wanted: str, static: str, t
 
 
 def test_settings_are_changed_only_once() -> None:
-    words = address.address_words(FOUND, "10.0.0.2/24", "10.0.0.1", ["10.0.0.1", "9.9.9.9"])
+    words = address.nmcli_arguments(FOUND, "10.0.0.2/24", "10.0.0.1", ["10.0.0.1", "9.9.9.9"])
     changed = FOUND | dict(zip(words[::2], words[1::2], strict=True))
     assert changed["ipv4.method"] == "manual"
     assert changed["ipv4.dns"] == "10.0.0.1,9.9.9.9"
     again = changed | {"ipv4.dns": "10.0.0.1, 9.9.9.9"}
-    assert address.address_words(again, "10.0.0.2/24", "10.0.0.1", ["10.0.0.1", "9.9.9.9"]) == []
+    assert address.nmcli_arguments(again, "10.0.0.2/24", "10.0.0.1", ["10.0.0.1", "9.9.9.9"]) == []
 
 
 def test_the_address_is_set_before_the_method_that_needs_it() -> None:
-    words = address.address_words(FOUND, "10.0.0.2/24", "", [])
+    words = address.nmcli_arguments(FOUND, "10.0.0.2/24", "", [])
     assert words == ["ipv4.addresses", "10.0.0.2/24", "ipv4.method", "manual"]
 
 
 def test_the_old_address_stays_first_while_it_is_in_use() -> None:
     found = CONNECTION | {"addresses": ["10.0.0.50/24"]}
-    words = address.address_words(found, "10.0.0.2/24", "", [], ["10.0.0.50"])
+    words = address.nmcli_arguments(found, "10.0.0.2/24", "", [], ["10.0.0.50"])
     assert words[:2] == ["ipv4.addresses", "10.0.0.50/24,10.0.0.2/24"]
     found |= dict(zip(words[::2], words[1::2], strict=True))
     found["addresses"] = ["10.0.0.50/24", "10.0.0.2/24"]
-    assert address.address_words(found, "10.0.0.2/24", "", [], ["10.0.0.2", "10.0.0.50"]) == []
-    assert address.address_words(found, "10.0.0.2/24", "", [], ["10.0.0.2"])[1] == "10.0.0.2/24"
+    assert address.nmcli_arguments(found, "10.0.0.2/24", "", [], ["10.0.0.2", "10.0.0.50"]) == []
+    assert address.nmcli_arguments(found, "10.0.0.2/24", "", [], ["10.0.0.2"])[1] == "10.0.0.2/24"
 
 
 @pytest.mark.parametrize("present", [["10.0.0.50/24"], ["10.0.0.50/24", "10.0.0.2/24"]])
 def test_settings_that_are_only_saved_are_set_again(present: list[str]) -> None:
     found = CONNECTION | {"addresses": present}
-    words = address.address_words(found, "10.0.0.2/24", "", [])
+    words = address.nmcli_arguments(found, "10.0.0.2/24", "", [])
     found |= dict(zip(words[::2], words[1::2], strict=True))
-    assert address.address_words(found, "10.0.0.2/24", "", []) == words != []
+    assert address.nmcli_arguments(found, "10.0.0.2/24", "", []) == words != []
 
 
 def test_the_gateway_and_name_servers_from_dhcp_stay_unless_others_are_given() -> None:
     found = FOUND | {"gateway": "10.0.0.1", "dns": ["10.0.0.1", "10.0.0.3"]}
-    words = address.address_words(found, "10.0.0.2/24", "", [])
+    words = address.nmcli_arguments(found, "10.0.0.2/24", "", [])
     assert words[4:] == ["ipv4.gateway", "10.0.0.1", "ipv4.dns", "10.0.0.1,10.0.0.3"]
-    words = address.address_words(found, "10.0.0.2/24", "10.0.0.7", ["10.0.0.8"])
+    words = address.nmcli_arguments(found, "10.0.0.2/24", "10.0.0.7", ["10.0.0.8"])
     assert words[4:] == ["ipv4.gateway", "10.0.0.7", "ipv4.dns", "10.0.0.8"]
 
 
 def test_all_settings_can_be_put_back() -> None:
-    words = address.address_words(FOUND, "10.0.0.9/24", "10.0.0.1", ["10.0.0.1"])
-    words += address.old_address_words(FOUND)
+    words = address.nmcli_arguments(FOUND, "10.0.0.9/24", "10.0.0.1", ["10.0.0.1"])
+    words += address.old_nmcli_arguments(FOUND)
     assert FOUND | dict(zip(words[::2], words[1::2], strict=True)) == FOUND

@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.limit_s(600)]
 )
 def test_the_variables_become_options_unchanged(ansible: Run, tmp_path, given, options) -> None:
     result = tmp_path / "options.json"
-    write = {"content": "{{ raftpi_bounds | to_json }}", "dest": str(result)}
+    write = {"content": "{{ raftpi_new_cluster_options | to_json }}", "dest": str(result)}
     play = {
         "hosts": "localhost",
         "gather_facts": False,

@@ -46,7 +46,7 @@ def seen(*nodes: dict[str, Any], hosts: str = "h1 h2 h3 h4") -> dict[str, Any]:
     """Return the variables of the hosts if each of them has printed these nodes."""
     output = json.dumps({"nodes": list(nodes)})
     empty = {board["host"]: {} for board in BOARDS}
-    return empty | {host: {"raftpi_seen": {"stdout": output}} for host in hosts.split()}
+    return empty | {host: {"raftpi_initial_status": {"stdout": output}} for host in hosts.split()}
 
 
 def cluster(*nodes: dict[str, Any], **more: Any) -> dict[str, Any]:
@@ -63,30 +63,30 @@ def without_vote(found: dict[str, Any], verb: str) -> dict[str, bool]:
 
 def test_the_members_are_those_that_the_leader_knows() -> None:
     found = cluster(*THREE, waiting(4))
-    assert (found["speaker"], found["leader"]) == ("h1", "pi1")
+    assert (found["command_host"], found["leader"]) == ("h1", "pi1")
     assert [member["name"] for member in found["members"]] == ["pi1", "pi2", "pi3"]
 
 
 def test_commands_run_on_another_board_than_the_one_in_question() -> None:
-    assert cluster(*THREE, without="pi1")["speaker"] == "h2"
+    assert cluster(*THREE, without="pi1")["command_host"] == "h2"
 
 
 def test_the_leader_with_the_highest_term_counts() -> None:
     old = seen(node(1, peer(2), term=2), hosts="h1")
     new = seen(node(2, peer(3), leader=2, term=3), node(3, leader=2), hosts="h2 h3")
     found = plugin.cluster(BOARDS, new | {"h1": old["h1"]})
-    assert (found["speaker"], found["leader"]) == ("h2", "pi2")
+    assert (found["command_host"], found["leader"]) == ("h2", "pi2")
 
 
 @pytest.mark.parametrize("output", ["", "no JSON", "[]", '{"nodes": []}'])
 def test_without_a_leader_no_board_can_run_commands(output: str) -> None:
-    hosts = {board["host"]: {"raftpi_seen": {"stdout": output}} for board in BOARDS}
-    assert plugin.cluster(BOARDS, hosts)["speaker"] == ""
+    hosts = {board["host"]: {"raftpi_initial_status": {"stdout": output}} for board in BOARDS}
+    assert plugin.cluster(BOARDS, hosts)["command_host"] == ""
     assert not plugin.has_leader(output)
 
 
 def test_a_leader_that_has_lost_its_majority_does_not_count() -> None:
-    assert cluster(node(1, peer(2), quorum_silence_us=10**6))["speaker"] == ""
+    assert cluster(node(1, peer(2), quorum_silence_us=10**6))["command_host"] == ""
 
 
 def test_new_boards_are_added() -> None:
@@ -124,12 +124,12 @@ def test_a_board_is_found_by_its_name_host_or_id() -> None:
 
 def test_a_board_may_be_removed_if_the_rest_has_a_majority() -> None:
     found = cluster(*THREE)
-    assert plugin.removal_obstacle(found, BOARDS[2]) == ""
-    assert plugin.spare_count(found, BOARDS[2]) == 0
+    assert plugin.removal_error(found, BOARDS[2]) == ""
+    assert plugin.failure_tolerance(found, BOARDS[2]) == 0
     dead = cluster(node(1, peer(2), peer(3, heard_us_ago=10**9)), node(2))
-    assert plugin.removal_obstacle(dead, BOARDS[2]) == ""
-    assert "pi3 cannot be reached" in plugin.removal_obstacle(dead, BOARDS[1])
-    assert "only board" in plugin.removal_obstacle(cluster(node(1)), BOARDS[0])
+    assert plugin.removal_error(dead, BOARDS[2]) == ""
+    assert "pi3 cannot be reached" in plugin.removal_error(dead, BOARDS[1])
+    assert "only board" in plugin.removal_error(cluster(node(1)), BOARDS[0])
 
 
 def test_boards_that_are_still_at_their_old_address_are_found() -> None:
@@ -141,17 +141,17 @@ def test_boards_that_are_still_at_their_old_address_are_found() -> None:
         return "\n".join(tables)
 
     boards = [board | {"peer": f"tcp://10.0.0.{board['id']}:7101"} for board in BOARDS[:3]]
-    off = {"_raftpi_reached": {"unreachable": True}}
-    known = {"_raftpi_reached": {"stdout": toml("10.0.0.1", "[fd00::7]", "10.0.0.3")}}
+    off = {"_raftpi_probe": {"unreachable": True}}
+    known = {"_raftpi_probe": {"stdout": toml("10.0.0.1", "[fd00::7]", "10.0.0.3")}}
     assert plugin.old_addresses(boards, {"h1": known, "h2": off, "h3": off}) == {"h2": "fd00::7"}
     assert plugin.old_addresses(boards, {"h1": known, "h2": known, "h3": known}) == {}
 
 
 def remains(**outputs: dict[str, Any] | None) -> dict[str, Any]:
     """Return what is left if these boards print these documents, and the others are off."""
-    off = {board["host"]: {"_raftpi_reached": {"unreachable": True}} for board in BOARDS[:3]}
-    printed = {h: {"_raftpi_reached": {"stdout": json.dumps(one)}} for h, one in outputs.items()}
-    return dict(plugin.remains(BOARDS[:3], off | printed))
+    off = {board["host"]: {"_raftpi_probe": {"unreachable": True}} for board in BOARDS[:3]}
+    printed = {h: {"_raftpi_probe": {"stdout": json.dumps(one)}} for h, one in outputs.items()}
+    return dict(plugin.recovery_state(BOARDS[:3], off | printed))
 
 
 def holds(last_index: int, *voters: str, term: int = 3) -> dict[str, Any]:
@@ -197,18 +197,16 @@ def test_boards_with_new_sd_cards_have_lost_their_data_too() -> None:
 def test_an_entry_that_cannot_be_applied_needs_a_new_cluster_and_consent(voters) -> None:
     held = holds(9, *voters)
     held["directories"][0]["failed_entry"] = {"index": 8, "lost_count": 2, "reason": "a bug"}
-    hostvars = {
-        board["host"]: {"_raftpi_reached": {"stdout": json.dumps(held)}} for board in BOARDS
-    }
-    found = plugin.remains(BOARDS, hostvars)
+    hostvars = {board["host"]: {"_raftpi_probe": {"stdout": json.dumps(held)}} for board in BOARDS}
+    found = plugin.recovery_state(BOARDS, hostvars)
     assert found["state"] == "failed"
     assert found["lines"][0].endswith("8 cannot be applied (a bug), entries that would be lost: 2")
-    found = plugin.remains(BOARDS, hostvars, before_failed_entry=True)
+    found = plugin.recovery_state(BOARDS, hostvars, before_failed_entry=True)
     assert (found["state"], found["lost"]) == ("lost", [])
     held["running"] = [{"node": "pi2", "role": "leader"}]
-    hostvars["h2"] = {"_raftpi_reached": {"stdout": json.dumps(held)}}
+    hostvars["h2"] = {"_raftpi_probe": {"stdout": json.dumps(held)}}
     for consent in (False, True):
-        assert plugin.remains(BOARDS, hostvars, consent)["state"] == "works"
+        assert plugin.recovery_state(BOARDS, hostvars, consent)["state"] == "works"
 
 
 def test_there_is_no_new_cluster_without_need_or_data() -> None:
@@ -227,5 +225,7 @@ def test_a_new_cluster_is_told_what_each_board_knows() -> None:
         "older": {"directories": [{"last_index": 8}]},
     }
     hostvars = {host: {"held": {"stdout": json.dumps(one)}} for host, one in printed.items()}
-    options = plugin.known_bounds([*printed, "off"], hostvars | {"off": {"held": {}}}, "held")
+    options = plugin.old_cluster_options(
+        [*printed, "off"], hostvars | {"off": {"held": {}}}, "held"
+    )
     assert " ".join(options) == "--min-revision 9 --longest-ttl 90000ms --min-revision 7"

@@ -42,11 +42,11 @@ def test_an_old_release_is_refused_once_the_level_was_raised(
     printed = run_tasks(
         ansible,
         tmp_path,
-        "level",
+        "check_feature_level",
         *options,
         raftpi_wheel=str(wheel),
         raftpi_survey={"is_installed": True},
-        raftpi_seen={"stdout": output.read_text(encoding="utf-8")},
+        raftpi_initial_status={"stdout": output.read_text(encoding="utf-8")},
     )
     assert ("knows feature level 1, but the cluster has level 2" in printed) is (level == 2)
     assert ("msg: continues" in printed) is (level == 1)

@@ -128,36 +128,38 @@ def surveyed(address: str, *ids: int, **more: Any) -> dict[str, Any]:
 
 
 def test_a_board_keeps_its_old_address_until_its_restart_if_others_reach_it_there() -> None:
-    variables = hostvars(pi1={"raftpi_waits": True, "raftpi_survey": surveyed("10.0.0.9", 1, 2, 3)})
+    variables = hostvars(
+        pi1={"raftpi_awaits_restart": True, "raftpi_survey": surveyed("10.0.0.9", 1, 2, 3)}
+    )
     found = members(["pi1", "pi2", "pi3"], variables)
-    assert module.tables(found, variables, [1, 2])[0]["peer"] == "tcp://10.0.0.9:7101"
-    assert module.tables(found, variables, [2])[0]["peer"] == "tcp://10.0.0.1:7101"
-    variables["pi1"]["raftpi_waits"] = False
-    assert module.tables(found, variables, [1, 2]) == found
+    assert module.member_tables(found, variables, [1, 2])[0]["peer"] == "tcp://10.0.0.9:7101"
+    assert module.member_tables(found, variables, [2])[0]["peer"] == "tcp://10.0.0.1:7101"
+    variables["pi1"]["raftpi_awaits_restart"] = False
+    assert module.member_tables(found, variables, [1, 2]) == found
 
 
 def test_members_that_were_deleted_from_the_inventory_are_found() -> None:
     variables = hostvars(pi1={"raftpi_survey": surveyed("10.0.0.1", 1, 2, 3, 4, 5)})
     found = members(["pi1", "pi2", "pi3"], variables)
-    assert [one["id"] for one in module.left_members(found, variables, [1, 2, 3, 4])] == [4]
-    assert [one["id"] for one in module.left_members(found, variables, [])] == [4, 5]
+    assert [one["id"] for one in module.unlisted_members(found, variables, [1, 2, 3, 4])] == [4]
+    assert [one["id"] for one in module.unlisted_members(found, variables, [])] == [4, 5]
 
 
 def test_others_must_learn_a_new_address_or_key() -> None:
     me = members(["pi1"], hostvars())[0]
     trusted = {"node": [{"id": 1, "public": "K"}]}
     same = surveyed("10.0.0.1", 1, 2, trusted=trusted)
-    assert not module.is_moved(me, same, "K")
-    assert module.is_moved(me, same, "L")
-    assert module.is_moved(me, surveyed("10.0.0.9", 1, 2, trusted=trusted), "K")
-    assert not module.is_moved(me, surveyed("10.0.0.1") | {"settings": {}}, "K")
+    assert not module.has_new_identity(me, same, "K")
+    assert module.has_new_identity(me, same, "L")
+    assert module.has_new_identity(me, surveyed("10.0.0.9", 1, 2, trusted=trusted), "K")
+    assert not module.has_new_identity(me, surveyed("10.0.0.1") | {"settings": {}}, "K")
 
 
 def test_boards_with_an_old_daemon_learn_a_new_address_only_by_their_restart() -> None:
     old = surveyed("10.0.0.9", 1, 2)
-    variables = hostvars(pi2={"raftpi_waits": True, "raftpi_survey": old})
+    variables = hostvars(pi2={"raftpi_awaits_restart": True, "raftpi_survey": old})
     me = members(["pi1"], variables)[0]
-    assert module.is_stranger(me, ["pi2"], variables)
+    assert module.needs_peer_restart(me, ["pi2"], variables)
     old["in_force"] = {"published": "x"}
-    assert not module.is_stranger(me, ["pi2"], variables)
-    assert not module.is_stranger(me, [], variables)
+    assert not module.needs_peer_restart(me, ["pi2"], variables)
+    assert not module.needs_peer_restart(me, [], variables)

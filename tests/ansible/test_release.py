@@ -33,8 +33,8 @@ def test_the_newest_wheel_is_selected(tmp_path: Path) -> None:
     for name, moment in (("a", 20), ("b", 30), ("c", 10)):
         (tmp_path / name).touch()
         os.utime(tmp_path / name, (moment, moment))
-    assert release.newest([str(tmp_path / name) for name in "abc"]) == str(tmp_path / "b")
-    assert release.newest([]) == ""
+    assert release.newest_wheel([str(tmp_path / name) for name in "abc"]) == str(tmp_path / "b")
+    assert release.newest_wheel([]) == ""
 
 
 def test_two_builds_of_one_version_are_two_releases(wheel: Path) -> None:
@@ -64,13 +64,13 @@ def test_a_wheel_states_the_highest_feature_level_of_its_release(wheel: Path) ->
 
 
 def test_the_current_release_and_two_others_are_kept() -> None:
-    assert release.outdated(["5", "4", "3", "2", "1"], "5", 2) == ["2", "1"]
-    assert release.outdated(["5", "4", "3", "2", "1"], "2", 2) == ["3", "1"]
-    assert release.outdated([], "5", 2) == []
+    assert release.outdated_releases(["5", "4", "3", "2", "1"], "5", 2) == ["2", "1"]
+    assert release.outdated_releases(["5", "4", "3", "2", "1"], "2", 2) == ["3", "1"]
+    assert release.outdated_releases([], "5", 2) == []
 
 
 def test_failed_releases_do_not_replace_the_last_one_that_worked() -> None:
-    assert release.outdated(["4", "3", "2", "1"], "5", 2, previous="2") == ["3", "1"]
+    assert release.outdated_releases(["4", "3", "2", "1"], "5", 2, previous="2") == ["3", "1"]
 
 
 def test_a_release_is_unpacked_and_compiled(wheel: Path, tmp_path: Path) -> None:

@@ -55,7 +55,7 @@ def test_every_board_of_the_example_has_a_valid_configuration(rendered: Path) ->
 
 
 def test_only_the_members_are_replaced_in_files_of_every_release(rendered: Path) -> None:
-    task = (ROLE / "tasks/publish.yml").read_text()
+    task = (ROLE / "tasks/publish_members.yml").read_text()
     found = re.search("regexp: '(.*)'", task)
     assert found is not None
     tables = (rendered / "pi4-members.toml").read_text()

@@ -69,11 +69,12 @@ def test_the_key_that_a_board_uses_until_its_restart_stays_the_first() -> None:
     """Version 0.1.0 with feature level 1 tries only the first key of another node."""
     all_old = document((1, ""), (2, ""), (3, ""))
     hostvars = {
-        f"h{n}": reported(n, "new") | {"raftpi_survey": {"trusted": all_old}, "raftpi_waits": True}
+        f"h{n}": reported(n, "new")
+        | {"raftpi_survey": {"trusted": all_old}, "raftpi_awaits_restart": True}
         for n in (1, 2, 3)
     }
     assert nodes(trusted(MEMBERS, hostvars, []))[:2] == [(1, "node1"), (1, "node1new")]
-    hostvars["h1"]["raftpi_waits"] = False
+    hostvars["h1"]["raftpi_awaits_restart"] = False
     assert nodes(trusted(MEMBERS, hostvars, []))[:3] == [
         (1, "node1new"),
         (1, "node1"),

@@ -51,7 +51,7 @@ def test_a_single_value_is_a_list(value: object, wanted: list[object]) -> None:
     ],
 )
 def test_a_value_with_one_meaning_is_valid(name: str, value: object) -> None:
-    assert variables.mistakes(DEFAULTS | {name: value}, DEFAULTS) == []
+    assert variables.variable_errors(DEFAULTS | {name: value}, DEFAULTS) == []
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_a_value_with_one_meaning_is_valid(name: str, value: object) -> None:
     ],
 )
 def test_a_mistake_is_named(name: str, value: object, sentence: str) -> None:
-    assert variables.mistakes(DEFAULTS | {name: value}, DEFAULTS) == [sentence]
+    assert variables.variable_errors(DEFAULTS | {name: value}, DEFAULTS) == [sentence]
 
 
 def test_numbers_with_a_leading_0_are_found(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_numbers_with_a_leading_0_are_found(tmp_path: Path) -> None:
 
 def test_unknown_variables_are_named_with_a_similar_one() -> None:
     names = ["raftpi_id", "raftpi_web", "raftpi_dsn", "raftpi_qqq", "ansible_host"]
-    assert variables.unknown(names, DEFAULTS) == [
+    assert variables.unknown_variables(names, DEFAULTS) == [
         "raftpi has no variable raftpi_dsn; did you mean raftpi_dns?",
         "raftpi has no variable raftpi_qqq",
     ]

@@ -34,7 +34,7 @@ def interface(interfaces, wanted, static, reached_at):
     )
 
 
-def address_words(found, static, gateway, dns, in_use=()):
+def nmcli_arguments(found, static, gateway, dns, in_use=()):
     """Return the arguments of `nmcli connection modify`, or [] if nothing must be changed.
 
     Every present address stays until the board has the new one, and then only those `in_use`. The
@@ -59,7 +59,7 @@ def address_words(found, static, gateway, dns, in_use=()):
     return [] if is_saved and addresses == present else _words(wanted)
 
 
-def old_address_words(found):
+def old_nmcli_arguments(found):
     """Return the arguments of `nmcli connection modify` that undo those of `address_words`."""
     return _words({name: value for name, value in found.items() if name.startswith("ipv4.")})
 
@@ -75,6 +75,6 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_interface": interface,
-            "raftpi_address_words": address_words,
-            "raftpi_old_address_words": old_address_words,
+            "raftpi_nmcli_arguments": nmcli_arguments,
+            "raftpi_old_nmcli_arguments": old_nmcli_arguments,
         }

@@ -1,6 +1,7 @@
 """Filters for the playbooks that change the members: who is one now, and what is left to do.
 
-Before them, every board in the run has stored the output of `raftpi status --json` in raftpi_seen.
+Before them, every board in the run has stored the output of `raftpi status --json` in
+raftpi_initial_status.
 """
 
 import json
@@ -15,22 +16,22 @@ CLUSTER_STEP = 1 << 40
 def cluster(boards, hostvars, without=""):
     """Return the members that the leader knows, and the host on which to run commands.
 
-    `boards` are those of the inventory. `speaker` is a host whose board follows the leader, other
-    than the board `without`, or "" if there is none.
+    `boards` are those of the inventory. `command_host` is a host whose board follows the leader,
+    other than the board `without`, or "" if there is none.
     """
-    found = {"speaker": "", "leader": "", "members": [], "conditions": {}}
-    speakers = []
+    found = {"command_host": "", "leader": "", "members": [], "conditions": {}}
+    candidates = []
     for board in boards:
-        nodes = _nodes((hostvars[board["host"]].get("raftpi_seen") or {}).get("stdout"))
+        nodes = _nodes((hostvars[board["host"]].get("raftpi_initial_status") or {}).get("stdout"))
         own = next((node for node in nodes if node["id"] == board["id"]), {})
         if own.get("online"):
             found["conditions"][board["name"]] = own["condition"]
         leader = _leader(nodes)
         if leader and own.get("leader") == leader["id"] and str(without) not in _names(board):
-            speakers.append((_age(leader), board["host"], leader))
-    if speakers:
-        _, host, leader = max(speakers, key=lambda speaker: speaker[0])
-        found |= {"speaker": host, "leader": leader["name"], "members": _members(leader)}
+            candidates.append((_age(leader), board["host"], leader))
+    if candidates:
+        _, host, leader = max(candidates, key=lambda one: one[0])
+        found |= {"command_host": host, "leader": leader["name"], "members": _members(leader)}
     return found
 
 
@@ -67,7 +68,7 @@ def _ids(cluster):
     return [member["id"] for member in cluster["members"]]
 
 
-def removal_obstacle(cluster, board):
+def removal_error(cluster, board):
     """Return why this member must not be removed now, or "" if it may."""
     voters = [member for member in cluster["members"] if member["standing"] == "voter"]
     rest = [member for member in voters if member["id"] != board["id"]]
@@ -87,16 +88,16 @@ def removal_obstacle(cluster, board):
     )
 
 
-def spare_count(cluster, board):
+def failure_tolerance(cluster, board):
     """Return how many boards may fail when this one is removed."""
     rest = [m for m in cluster["members"] if m["standing"] == "voter" and m["id"] != board["id"]]
     return (len(rest) - 1) // 2
 
 
 def unreachable(boards, hostvars):
-    """Return the names of the boards that could not be reached when they stored raftpi_reached."""
+    """Return the names of the boards that could not be reached when they stored _raftpi_probe."""
     return [
-        one["name"] for one in boards if hostvars[one["host"]]["_raftpi_reached"].get("unreachable")
+        one["name"] for one in boards if hostvars[one["host"]]["_raftpi_probe"].get("unreachable")
     ]
 
 
@@ -105,10 +106,10 @@ def has_leader(output):
     return _leader(_nodes(output)) is not None
 
 
-def remains(boards, hostvars, before_failed_entry=False):
+def recovery_state(boards, hostvars, before_failed_entry=False):
     """Return what is left of a cluster that may have lost its majority.
 
-    Each board has stored the output of `raftpi recover --json` in _raftpi_reached. `best` is the
+    Each board has stored the output of `raftpi recover --json` in _raftpi_probe. `best` is the
     board with the most complete data, `others` the names of the other voters of its cluster, and
     `lost` those of them that are off or have no data. `lines` says what each board holds. `state`:
 
@@ -120,7 +121,7 @@ def remains(boards, hostvars, before_failed_entry=False):
     """
     lines, held, running = [], [], []
     for one in boards:
-        stored = hostvars[one["host"]]["_raftpi_reached"]
+        stored = hostvars[one["host"]]["_raftpi_probe"]
         if stored.get("unreachable"):
             lines.append(f"{one['name']}: cannot be reached")
             continue
@@ -162,7 +163,7 @@ def remains(boards, hostvars, before_failed_entry=False):
     return {"lines": lines, "state": state, "best": best, "others": others, "lost": lost}
 
 
-def known_bounds(hosts, hostvars, variable):
+def old_cluster_options(hosts, hostvars, variable):
     """Return the options that tell a new cluster what these boards know of the old one.
 
     Each board has stored the output of `raftpi recover --json` in `variable`. An older release
@@ -181,11 +182,11 @@ def known_bounds(hosts, hostvars, variable):
 def old_addresses(boards, hostvars):
     """Return the old addresses of boards that do not answer at the one in the inventory, by host.
 
-    The others have stored the text of their raftpi.toml in _raftpi_reached. Boards at which nothing
+    The others have stored the text of their raftpi.toml in _raftpi_probe. Boards at which nothing
     has changed, and which are only off, are left out.
     """
     found = {}
-    texts = [hostvars[one["host"]]["_raftpi_reached"].get("stdout") for one in boards]
+    texts = [hostvars[one["host"]]["_raftpi_probe"].get("stdout") for one in boards]
     tables = [table for text in texts if text for table in tomllib.loads(text).get("member", [])]
     for one in boards:
         if unreachable([one], hostvars):
@@ -251,11 +252,11 @@ class FilterModule:
             "raftpi_cluster": cluster,
             "raftpi_find_board": find_board,
             "raftpi_without_vote": without_vote,
-            "raftpi_removal_obstacle": removal_obstacle,
-            "raftpi_spare_count": spare_count,
+            "raftpi_removal_error": removal_error,
+            "raftpi_failure_tolerance": failure_tolerance,
             "raftpi_old_addresses": old_addresses,
             "raftpi_unreachable": unreachable,
             "raftpi_has_leader": has_leader,
-            "raftpi_remains": remains,
-            "raftpi_known_bounds": known_bounds,
+            "raftpi_recovery_state": recovery_state,
+            "raftpi_old_cluster_options": old_cluster_options,
         }

@@ -23,7 +23,7 @@ def nodes(output):
     return found if isinstance(found, list) else []
 
 
-def known(members, hostvars):
+def known_nodes(members, hostvars):
     """Return what the boards in this run know about the cluster.
 
     `online` are the ids of the nodes that another board can reach, at the addresses in its own
@@ -39,7 +39,7 @@ def known(members, hostvars):
     return {"online": sorted(online), "members": _member_ids([*chain(*seen.values())])}
 
 
-def order(hosts, hostvars):
+def update_order(hosts, hostvars):
     """Return the hosts in the order in which they are changed.
 
     First those that do not work, because the change may repair them, then followers, then the
@@ -55,14 +55,14 @@ def order(hosts, hostvars):
     return sorted(hosts, key=rank)
 
 
-def obstacle(output, node_id, strangers=()):
+def restart_error(output, node_id, moved_ids=()):
     """Return why this board must not be restarted now, or "" if it may.
 
     It may be restarted if the other nodes have a majority without it, if all of them are healthy,
-    or if it is not healthy itself. But never while the membership changes: a leader of release
-    4adea4d that is restarted then can lose a confirmed write.
+    or if it is not healthy itself. But never while the membership changes: a leader that knows
+    only feature level 1 and is restarted then can lose a confirmed write.
 
-    `strangers` are the ids of nodes whose new address this board learns only by its restart. If no
+    `moved_ids` are the ids of nodes whose new address this board learns only by its restart. If no
     others are unhealthy, the restart repairs the cluster.
     """
     found = nodes(output)
@@ -78,9 +78,9 @@ def obstacle(output, node_id, strangers=()):
     )
     if changing:
         return f"{', '.join(changing)} is being added or removed; this must finish first"
-    others = [node for node in found if node["id"] != node_id and not _is_stranger(node, found)]
+    others = [node for node in found if node["id"] != node_id and not _is_no_member(node, found)]
     unhealthy = [node for node in others if not _is_healthy(node)]
-    if not _is_healthy(_find(found, node_id)) or {node["id"] for node in unhealthy} <= {*strangers}:
+    if not _is_healthy(_find(found, node_id)) or {node["id"] for node in unhealthy} <= {*moved_ids}:
         return ""
     voter_count = max(node.get("voter_count") or 0 for node in found) or len(found)
     healthy_count = len(others) - len(unhealthy)
@@ -105,18 +105,18 @@ def caught_up(output, node_id, commit_index):
     return _is_healthy(node) and (node.get("commit_index") or 0) >= commit_index
 
 
-def works_again(output, before, node_id, is_stranger=False):
+def works_again(output, before, node_id, needs_peer_restart=False):
     """Return whether a board works as well as before its change, or better.
 
     `before` is the status before the change. If the board was healthy then, it must have received
     everything that was committed then. If there was no leader, it is enough that it answers.
-    `is_stranger`: the others cannot reach it before they are restarted too.
+    `needs_peer_restart`: the others cannot reach it before they are restarted too.
     """
-    if _is_healthy(_find(nodes(before), node_id)) and not is_stranger:
+    if _is_healthy(_find(nodes(before), node_id)) and not needs_peer_restart:
         return caught_up(output, node_id, highest_commit(before))
-    if is_stranger or not _member_ids(nodes(before)):
+    if needs_peer_restart or not _member_ids(nodes(before)):
         return bool(_find(nodes(output), node_id).get("online"))
-    return settled(output, node_id, True)
+    return has_started(output, node_id, True)
 
 
 def leads(output, node_id):
@@ -131,7 +131,7 @@ def is_empty(output, node_id):
     return _find(nodes(output), node_id).get("condition") in WAITING
 
 
-def settled(output, node_id, is_complete):
+def has_started(output, node_id, is_complete):
     """Return whether there is nothing more to wait for on this board.
 
     `is_complete`: the run includes all boards of the inventory. Otherwise the cluster may not be
@@ -153,7 +153,7 @@ def settled(output, node_id, is_complete):
     )
 
 
-def level_obstacle(outputs, release, level, is_forced=False):
+def level_error(outputs, release, level, is_forced=False):
     """Return why a release that knows this feature level must not be installed, or "" if it may.
 
     `outputs` are those of all boards that have raftpi. If no node answers, the level of the cluster
@@ -189,7 +189,7 @@ def unfinished_upgrade(output):
     )
 
 
-def lamp_trouble(output, restart_count):
+def lamp_error(output, restart_count):
     """Return what is wrong with the LED service, or "".
 
     `output` is from `systemctl show`, with ActiveState and NRestarts. `restart_count` is the number
@@ -205,7 +205,7 @@ def lamp_trouble(output, restart_count):
     )
 
 
-def verdict(output, node_id, lamp=""):
+def health(output, node_id, lamp=""):
     """Return a board's state as text, what the user must do (or ""), and `is_in_order`.
 
     `lamp` is a problem of its LED service.
@@ -218,27 +218,27 @@ def verdict(output, node_id, lamp=""):
     member_ids = _member_ids(found)
     if node.get("condition") in (*WAITING, None) and member_ids and node_id not in member_ids:
         remedy = "give it a vote: ansible-playbook add.yml"
-        return _verdict("is no member of the cluster yet", remedy, is_in_order=True)
+        return _health("is no member of the cluster yet", remedy, is_in_order=True)
     if not node.get("online"):
-        return _verdict("does not answer", "see the reason with: journalctl -u raftpi")
+        return _health("does not answer", "see the reason with: journalctl -u raftpi")
     if node.get("condition") == "lost_memory":
         remedy = (
             "its data directory is empty, so it has no vote until you run: "
             f"ansible-playbook replace.yml -e raftpi_board={node['name']}"
         )
-        return _verdict("has an empty data directory", remedy, is_in_order=True)
+        return _health("has an empty data directory", remedy, is_in_order=True)
     if node.get("needs_person"):
-        return _verdict("is not healthy", node["needs_person"])
+        return _health("is not healthy", node["needs_person"])
     if node.get("condition") == "founding":
         remedy = (
             "the cluster is created when all boards of the inventory run: start the missing ones, "
             "then run the playbook again"
         )
-        return _verdict("waits for the other boards", remedy)
+        return _health("waits for the other boards", remedy)
     if _is_healthy(node):
-        return _verdict(node["role"], lamp, is_in_order=not lamp)
+        return _health(node["role"], lamp, is_in_order=not lamp)
     remedy = "a majority of the boards must run and reach each other; see: raftpi status"
-    return _verdict(f"has no leader ({node.get('role')})", remedy)
+    return _health(f"has no leader ({node.get('role')})", remedy)
 
 
 def summary(members, hostvars, left=()):
@@ -254,7 +254,7 @@ def summary(members, hostvars, left=()):
 
 
 def _line(member, variables):
-    found = variables.get("raftpi_verdict")
+    found = variables.get("raftpi_health")
     if found is None:
         left_out = "not included in this run, or failed; it may have old settings"
         fresh = "raftpi is not installed yet; a run without --check installs it"
@@ -265,13 +265,13 @@ def _line(member, variables):
     return f"{member['name']}: {found['state']}{action}"
 
 
-def _verdict(state, remedy, is_in_order=False):
+def _health(state, remedy, is_in_order=False):
     return {"state": state, "remedy": remedy, "is_in_order": is_in_order}
 
 
 def _seen(variables):
     """Return the output of `raftpi status --json` at the beginning of this run."""
-    return (variables.get("raftpi_seen") or {}).get("stdout", "")
+    return (variables.get("raftpi_initial_status") or {}).get("stdout", "")
 
 
 def _member_ids(found):
@@ -283,7 +283,7 @@ def _member_ids(found):
     return sorted({leader["id"], *(peer["id"] for peer in leader.get("peers") or [])})
 
 
-def _is_stranger(node, found):
+def _is_no_member(node, found):
     """Return whether this node is known to be no member."""
     knows_members = any(one.get("role") == "leader" and "peers" in one for one in found)
     return knows_members and node["id"] not in (_member_ids(found) or [node["id"]])
@@ -304,7 +304,7 @@ def _is_healthy(node):
 
 
 def _level(node):
-    """Return the feature level of the cluster. Nodes of release 4adea4d do not state it."""
+    """Return the feature level of the cluster. Nodes that know only level 1 do not state it."""
     return node.get("level") or 1
 
 
@@ -324,16 +324,16 @@ class FilterModule:
     def filters(self):
         """Return the filters by name."""
         return {
-            "raftpi_known": known,
-            "raftpi_order": order,
-            "raftpi_obstacle": obstacle,
+            "raftpi_known_nodes": known_nodes,
+            "raftpi_update_order": update_order,
+            "raftpi_restart_error": restart_error,
             "raftpi_works_again": works_again,
             "raftpi_leads": leads,
             "raftpi_is_empty": is_empty,
-            "raftpi_settled": settled,
-            "raftpi_verdict": verdict,
-            "raftpi_level_obstacle": level_obstacle,
+            "raftpi_has_started": has_started,
+            "raftpi_health": health,
+            "raftpi_level_error": level_error,
             "raftpi_unfinished_upgrade": unfinished_upgrade,
-            "raftpi_lamp_trouble": lamp_trouble,
+            "raftpi_lamp_error": lamp_error,
             "raftpi_summary": summary,
         }

@@ -23,11 +23,11 @@ def members(hosts, hostvars):
     return found
 
 
-def tables(members, hostvars, online=()):
+def member_tables(members, hostvars, online=()):
     """Return the members for the [[member]] tables, which are the same on all boards.
 
-    A board that waits for its restart (raftpi_waits) still listens at the address in its own
-    raftpi.toml. It keeps this entry if other boards reach it there: `online` are their ids.
+    A board that waits for its restart (raftpi_awaits_restart) still listens at the address in its
+    own raftpi.toml. It keeps this entry if other boards reach it there: `online` are their ids.
     """
     return [
         member | _old_endpoints(member["id"], hostvars[member["host"]])
@@ -37,7 +37,7 @@ def tables(members, hostvars, online=()):
     ]
 
 
-def left_members(members, hostvars, member_ids):
+def unlisted_members(members, hostvars, member_ids):
     """Return the members of the cluster that are no longer in the inventory, from raftpi.toml.
 
     `member_ids` are the ids of all members, or [] if they are unknown. Then all are returned.
@@ -52,7 +52,7 @@ def left_members(members, hostvars, member_ids):
     return [found[number] for number in sorted(found)]
 
 
-def moved(members, survey):
+def ids_with_new_address(members, survey):
     """Return the ids of the members that have another address in this board's raftpi.toml."""
     return [
         member["id"]
@@ -61,7 +61,7 @@ def moved(members, survey):
     ]
 
 
-def is_moved(member, survey, public):
+def has_new_identity(member, survey, public):
     """Return whether others must learn a new address or key of a member that has data.
 
     `survey` is that of its board, and `public` its public key.
@@ -70,25 +70,25 @@ def is_moved(member, survey, public):
         return False
     trusted = (survey.get("trusted") or {}).get("node", [])
     keys = [row["public"] for row in trusted if row["id"] == member["id"]]
-    return bool(moved([member], survey) or (keys and keys[0] != public))
+    return bool(ids_with_new_address([member], survey) or (keys and keys[0] != public))
 
 
-def is_stranger(member, hosts, hostvars):
+def needs_peer_restart(member, hosts, hostvars):
     """Return whether some of `hosts` can learn a new address of this member only by a restart.
 
     These are boards that an older playbook has started, before their turn in this run.
     """
-    waiting = [hostvars[host] for host in hosts if hostvars[host].get("raftpi_waits")]
+    waiting = [hostvars[host] for host in hosts if hostvars[host].get("raftpi_awaits_restart")]
     return any(
         "published" not in variables["raftpi_survey"]["in_force"]
-        and member["id"] in moved([member], variables["raftpi_survey"])
+        and member["id"] in ids_with_new_address([member], variables["raftpi_survey"])
         for variables in waiting
     )
 
 
 def _old_endpoints(number, variables):
     """Return the endpoints at which a board listens until its restart, or {}."""
-    if not variables.get("raftpi_waits"):
+    if not variables.get("raftpi_awaits_restart"):
         return {}
     return _endpoints(_table(variables["raftpi_survey"]["settings"], number))
 
@@ -179,9 +179,9 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_members": members,
-            "raftpi_tables": tables,
-            "raftpi_left_members": left_members,
-            "raftpi_moved": moved,
-            "raftpi_is_moved": is_moved,
-            "raftpi_is_stranger": is_stranger,
+            "raftpi_member_tables": member_tables,
+            "raftpi_unlisted_members": unlisted_members,
+            "raftpi_ids_with_new_address": ids_with_new_address,
+            "raftpi_has_new_identity": has_new_identity,
+            "raftpi_needs_peer_restart": needs_peer_restart,
         }

@@ -10,7 +10,7 @@ HASH_DIGITS = 8
 LEVEL_MODULE = "raftpi/coordination.py"
 
 
-def newest(paths):
+def newest_wheel(paths):
     """Return the file that was changed last, or "" if there is none."""
     return max(paths, key=lambda path: Path(path).stat().st_mtime_ns, default="")
 
@@ -44,7 +44,7 @@ def wheel_level(wheel):
         return feature_level(archive.read(LEVEL_MODULE).decode())
 
 
-def outdated(releases, current, keep_count, previous=""):
+def outdated_releases(releases, current, keep_count, previous=""):
     """Return the releases that can be deleted: all but the current one and `keep_count` others.
 
     `releases` must be sorted, newest first. `previous` has run before the current one. It is the
@@ -60,9 +60,9 @@ class FilterModule:
     def filters(self):
         """Return the filters by name."""
         return {
-            "raftpi_newest": newest,
+            "raftpi_newest_wheel": newest_wheel,
             "raftpi_release_name": release_name,
             "raftpi_feature_level": feature_level,
             "raftpi_wheel_level": wheel_level,
-            "raftpi_outdated": outdated,
+            "raftpi_outdated_releases": outdated_releases,
         }

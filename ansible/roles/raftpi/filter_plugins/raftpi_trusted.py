@@ -13,8 +13,8 @@ def trusted(members, hostvars, clients, left=(), keeps_old=True):
     boards in this run already know. `unknown` are the boards of the inventory without any key.
 
     With `keeps_old`, all keys that the boards know stay valid. The first one of a node is the one
-    that it uses now, because release 4adea4d tries no other. Raises ValueError if two nodes or
-    clients have the same key or name.
+    that it uses now, because 0.1.0 with feature level 1 tries no other. Raises ValueError if two
+    nodes or clients have the same key or name.
     """
     known = _known(members, hostvars)
     result = {"nodes": [], "clients": [], "unknown": []}
@@ -31,7 +31,7 @@ def trusted(members, hostvars, clients, left=(), keeps_old=True):
             _known_keys(known, "client", "name", member["name"]),
         )
         if own[0]:
-            waits = bool(mine.get("raftpi_waits"))
+            waits = bool(mine.get("raftpi_awaits_restart"))
             node_keys, client_keys = (
                 _in_order(new, set(keys) - current if keeps_old else (), keys, waits)
                 for new, keys in zip(own, old, strict=True)

@@ -59,7 +59,7 @@ def _without_templates_in_keys(value):
     return "".join(list(value)) if isinstance(value, str) and KEY.fullmatch(value) else value
 
 
-def mistakes(values, defaults):
+def variable_errors(values, defaults):
     """Return a sentence for each variable whose value has the wrong type.
 
     `defaults` are the defaults of the role, which show the types, and `values` the values in use.
@@ -123,7 +123,7 @@ def _files(sources):
             yield from (path for path in (directory / name).rglob("*") if path.is_file())
 
 
-def unknown(names, defaults):
+def unknown_variables(names, defaults):
     """Return a sentence for each variable that looks like one of raftpi, but is none."""
     known = {name.removeprefix(PREFIX) for name in (*defaults, *OF_HOSTS)}
     found = []
@@ -143,7 +143,7 @@ class FilterModule:
         return {
             "raftpi_list": as_list,
             "raftpi_given_clients": given_clients,
-            "raftpi_mistakes": mistakes,
+            "raftpi_variable_errors": variable_errors,
             "raftpi_octal_numbers": octal_numbers,
-            "raftpi_unknown": unknown,
+            "raftpi_unknown_variables": unknown_variables,
         }

@@ -1,32 +1,32 @@
 ---
 # Everything that all boards can get at the same time, because no running daemon is cut off by it,
 # also if the power fails in the middle. New boards are complete after this. What remains is done
-# one board at a time (turn.yml), and at the end old keys are dropped (finish.yml).
+# one board at a time (rolling_update.yml), and at the end old keys are dropped (clean_up.yml).
 - name: Check the inventory
-  ansible.builtin.import_tasks: inventory.yml
+  ansible.builtin.import_tasks: check_inventory.yml
 
 - name: Collect information about the board
   ansible.builtin.import_tasks: survey.yml
 
 - name: Check that the cluster can use this release
-  ansible.builtin.import_tasks: level.yml
-  when: raftpi_level | int < raftpi_newest_level | int
+  ansible.builtin.import_tasks: check_feature_level.yml
+  when: raftpi_release_level | int < raftpi_newest_level | int
 
 - name: Install packages and unpack the release
-  ansible.builtin.import_tasks: install.yml
+  ansible.builtin.import_tasks: install_release.yml
 
 - name: Create missing keys
-  ansible.builtin.import_tasks: keys.yml
+  ansible.builtin.import_tasks: create_keys.yml
   when: not raftpi_insecure_network | bool
 
 - name: Configure the board
-  ansible.builtin.import_tasks: board.yml
+  ansible.builtin.import_tasks: configure_system.yml
 
 - name: Compare the board with the inventory
-  ansible.builtin.import_tasks: compare.yml
+  ansible.builtin.import_tasks: compare_with_inventory.yml
 
 - name: Publish keys and addresses
-  ansible.builtin.import_tasks: publish.yml
+  ansible.builtin.import_tasks: publish_members.yml
 
 - name: Start what does not run
-  ansible.builtin.import_tasks: start.yml
+  ansible.builtin.import_tasks: start_stopped_services.yml

@@ -11,14 +11,14 @@
 
 - name: Look for an interrupted run
   ansible.builtin.command: cat /opt/raftpi/restore/done
-  register: _raftpi_reached
+  register: _raftpi_probe
   changed_when: false
   failed_when: false
   ignore_unreachable: true
   check_mode: false
 
 - name: Check which boards can be reached
-  ansible.builtin.import_tasks: absent.yml
+  ansible.builtin.import_tasks: check_lost_boards.yml
 
 - name: Check that all keys may be replaced
   ansible.builtin.assert:
@@ -31,10 +31,10 @@
 
 - name: Determine which board begins
   ansible.builtin.set_fact:
-    raftpi_first: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}"
+    raftpi_restore_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}"
 
 - name: Copy the backup to this board
-  when: inventory_hostname == raftpi_first
+  when: inventory_hostname == raftpi_restore_host
   block:
     - name: Create a directory for the backup
       ansible.builtin.file:
@@ -58,7 +58,7 @@
       register: raftpi_copied_backup
 
 - name: Restore the backup
-  when: not ansible_check_mode and hostvars[raftpi_first]._raftpi_reached.stdout != hostvars[raftpi_first].raftpi_copied_backup.stat.checksum
+  when: not ansible_check_mode and hostvars[raftpi_restore_host]._raftpi_probe.stdout != hostvars[raftpi_restore_host].raftpi_copied_backup.stat.checksum
   block:
     - name: Stop all boards
       ansible.builtin.systemd_service:
@@ -67,7 +67,7 @@
 
     - name: Read which revisions and locks each board knows
       ansible.builtin.command: /usr/local/bin/raftpi recover --json
-      register: _raftpi_held
+      register: _raftpi_stored_data
       changed_when: false
       failed_when: false
 
@@ -75,24 +75,24 @@
       ansible.builtin.command:
         argv: >-
           {{ ['/usr/local/bin/raftpi', 'restore', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start']
-          + raftpi_bounds + ansible_play_hosts | raftpi_known_bounds(hostvars, '_raftpi_held') }}
-      register: raftpi_restoring
+          + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data') }}
+      register: raftpi_restore_result
       changed_when: true
       failed_when: false
-      when: inventory_hostname == raftpi_first
+      when: inventory_hostname == raftpi_restore_host
 
     - name: Start the boards with their old data if this has failed
       ansible.builtin.systemd_service:
         name: raftpi
         state: started
-      when: hostvars[raftpi_first].raftpi_restoring.rc != 0
+      when: hostvars[raftpi_restore_host].raftpi_restore_result.rc != 0
 
     - name: Check that the new cluster exists
       ansible.builtin.assert:
-        that: hostvars[raftpi_first].raftpi_restoring.rc == 0
+        that: hostvars[raftpi_restore_host].raftpi_restore_result.rc == 0
         fail_msg: >-
           The backup was not restored, and the boards run with their old data again:
-          {{ hostvars[raftpi_first].raftpi_restoring.stderr }}
+          {{ hostvars[raftpi_restore_host].raftpi_restore_result.stderr }}
         quiet: true
       run_once: true
 
@@ -103,4 +103,4 @@
         owner: root
         group: root
         mode: "0600"
-      when: inventory_hostname == raftpi_first
+      when: inventory_hostname == raftpi_restore_host

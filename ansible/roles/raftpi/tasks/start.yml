@@ -1,72 +1,14 @@
 ---
-# All at the same time, because a new cluster is created when all its first members run.
-- name: Install the settings on a new board and start it
-  when: raftpi_is_new and raftpi_changes != []
-  block:
-    - name: Install the settings on a new board and start it
-      ansible.builtin.include_tasks: switch.yml
-  rescue:
-    - name: Get the reason from the journal
-      ansible.builtin.command: journalctl --unit raftpi --unit raftpi-led --unit raftpi-web --lines 12 --output cat --no-pager
-      register: raftpi_journal
-      changed_when: false
-
-    - name: Print why the board does not start
-      ansible.builtin.fail:
-        msg:
-          - "{{ inventory_hostname }} does not start: {{ ansible_failed_result.msg | default('see the journal') }}"
-          - "End of its journal:"
-          - "{{ raftpi_journal.stdout_lines }}"
-          - Repair the cause, then run the playbook again.
-
-- name: Note that a new board is complete
-  ansible.builtin.set_fact:
-    raftpi_changes: []
-  when: raftpi_is_new
-
-# A board with data starts as it is, so that the cluster works before anything is changed. If its
-# address has changed, it would wait for the old one.
-- name: Start the board
-  when: not raftpi_is_new and raftpi_survey.units['raftpi.service'].ActiveState != 'active' and not raftpi_is_moved
-  block:
-    - name: Start raftpi
-      ansible.builtin.systemd_service:
-        name: raftpi
-        enabled: true
-        state: started
-      timeout: "{{ raftpi_ready_timeout_s | int }}"
-      register: raftpi_started
-  rescue:
-    - name: Print what happens next
-      ansible.builtin.debug:
-        msg: >-
-          raftpi does not start on {{ inventory_hostname }} with its present release and settings. It gets those of
-          the inventory next.
+- name: Start raftpi
+  ansible.builtin.systemd_service:
+    name: raftpi
+    state: started
 
 - name: Start the LED service
   ansible.builtin.systemd_service:
     name: raftpi-led
-    enabled: true
     state: started
-  when: raftpi_lamp | bool and 'lamp' not in raftpi_changes
-
-- name: Start the gateway
-  ansible.builtin.systemd_service:
-    name: raftpi-web
-    enabled: true
-    state: started
-  when: raftpi_web | bool and 'web' not in raftpi_changes
-
-- name: Stop what the inventory has turned off
-  ansible.builtin.systemd_service:
-    name: "{{ item }}"
-    enabled: false
-    state: stopped
-  loop: >-
-    {{ (['raftpi-led.service'] if not raftpi_lamp | bool else []) + (['raftpi-web.service'] if not raftpi_web | bool else [])
-    + (['raftpi-backup.timer'] if not raftpi_has_backups else []) }}
-  when: item in raftpi_survey.files
+  when: raftpi_lamp | bool
 
 - name: Wait until the board works
-  ansible.builtin.import_tasks: wait.yml
-  when: raftpi_is_new or raftpi_started is changed # noqa: no-handler
+  ansible.builtin.import_tasks: wait_for_leader.yml

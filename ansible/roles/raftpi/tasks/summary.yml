@@ -15,27 +15,27 @@
 
 - name: Evaluate the status of the board
   ansible.builtin.set_fact:
-    raftpi_verdict: "{{ raftpi_status.stdout | raftpi_verdict(raftpi_me.id, raftpi_lamp_trouble) }}"
+    raftpi_health: "{{ raftpi_status.stdout | raftpi_health(raftpi_own_member.id, raftpi_lamp_error) }}"
   vars:
-    raftpi_lamp_trouble: "{{ raftpi_lamp_state.stdout | default('') | raftpi_lamp_trouble(raftpi_lamp_restart_count | default('0')) }}"
+    raftpi_lamp_error: "{{ raftpi_lamp_state.stdout | default('') | raftpi_lamp_error(raftpi_lamp_restart_count | default('0')) }}"
   when: not ansible_check_mode or raftpi_survey.is_installed | default(true)
 
 - name: Print the state of all boards
   ansible.builtin.debug:
-    msg: "{{ raftpi_members | raftpi_summary(hostvars, raftpi_left if raftpi_known.members else []) }}"
+    msg: "{{ raftpi_members | raftpi_summary(hostvars, raftpi_unlisted_members if raftpi_known_nodes.members else []) }}"
   run_once: true
 
 - name: Print what is left to do after an upgrade
   ansible.builtin.debug:
-    msg: "{{ raftpi_unfinished }}"
+    msg: "{{ raftpi_upgrade_note }}"
   vars:
-    raftpi_unfinished: "{{ raftpi_status.stdout | raftpi_unfinished_upgrade }}"
-  when: raftpi_unfinished != ""
+    raftpi_upgrade_note: "{{ raftpi_status.stdout | raftpi_unfinished_upgrade }}"
+  when: raftpi_upgrade_note != ""
   run_once: true
 
 - name: Fail if a board is not healthy
   ansible.builtin.assert:
-    that: raftpi_verdict.is_in_order
-    fail_msg: "{{ inventory_hostname }} {{ raftpi_verdict.state }}: {{ raftpi_verdict.remedy }}"
+    that: raftpi_health.is_in_order
+    fail_msg: "{{ inventory_hostname }} {{ raftpi_health.state }}: {{ raftpi_health.remedy }}"
     quiet: true
   when: not ansible_check_mode

@@ -15,7 +15,7 @@
 
 - name: Get the status of the cluster
   ansible.builtin.command: "{{ raftpi_status_command }}"
-  register: raftpi_seen
+  register: raftpi_initial_status
   changed_when: false
   failed_when: false
   check_mode: false

@@ -12,32 +12,32 @@
   when: raftpi_board != 'all'
   block:
     - name: Determine who is a member
-      ansible.builtin.import_tasks: cluster.yml
+      ansible.builtin.import_tasks: find_members.yml
       vars:
-        raftpi_leaving: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
+        raftpi_leaving_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
 
     - name: Determine the board
       ansible.builtin.set_fact:
-        raftpi_chosen: "{{ raftpi_members | raftpi_find_board(raftpi_board) }}"
+        raftpi_selected_board: "{{ raftpi_members | raftpi_find_board(raftpi_board) }}"
 
     - name: Check that the board is no member any more
       ansible.builtin.assert:
-        that: raftpi_chosen.id not in raftpi_cluster.members | map(attribute='id')
+        that: raftpi_selected_board.id not in raftpi_cluster.members | map(attribute='id')
         fail_msg: >-
-          {{ raftpi_chosen.name }} is still a member of the cluster. Remove it first:
-          ansible-playbook remove.yml -e raftpi_board={{ raftpi_chosen.name }}
+          {{ raftpi_selected_board.name }} is still a member of the cluster. Remove it first:
+          ansible-playbook remove.yml -e raftpi_board={{ raftpi_selected_board.name }}
         quiet: true
       run_once: true
 
     - name: Check that the board can be reached
       ansible.builtin.assert:
-        that: hostvars[raftpi_chosen.host].raftpi_seen is not unreachable
+        that: hostvars[raftpi_selected_board.host].raftpi_initial_status is not unreachable
         fail_msg: >-
-          {{ raftpi_chosen.name }} cannot be reached, so raftpi was not uninstalled there. Switch it on and run this again.
-          If it is lost for good, delete {{ raftpi_chosen.host }} from the inventory
+          {{ raftpi_selected_board.name }} cannot be reached, so raftpi was not uninstalled there. Switch it on and run this again.
+          If it is lost for good, delete {{ raftpi_selected_board.host }} from the inventory
         quiet: true
       run_once: true
 
 - name: Uninstall raftpi
-  ansible.builtin.include_tasks: delete.yml
-  when: raftpi_board == 'all' or inventory_hostname == raftpi_chosen.host
+  ansible.builtin.include_tasks: delete_installation.yml
+  when: raftpi_board == 'all' or inventory_hostname == raftpi_selected_board.host

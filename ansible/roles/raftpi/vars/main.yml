@@ -3,28 +3,28 @@ raftpi_repository: "{{ role_path }}/../../.."
 raftpi_defaults: "{{ lookup('ansible.builtin.file', role_path ~ '/defaults/main.yml') | from_yaml }}"
 raftpi_release: "{{ raftpi_wheel | raftpi_release_name }}"
 raftpi_release_directory: /opt/raftpi/releases/{{ raftpi_release }}
-raftpi_level: "{{ raftpi_wheel | raftpi_wheel_level }}"
+raftpi_release_level: "{{ raftpi_wheel | raftpi_wheel_level }}"
 raftpi_newest_level: "{{ lookup('ansible.builtin.file', raftpi_repository ~ '/raftpi/coordination.py') | raftpi_feature_level }}"
 raftpi_members: "{{ groups['raftpi'] | raftpi_members(hostvars) }}"
-raftpi_me: "{{ raftpi_members | selectattr('host', 'equalto', inventory_hostname) | first }}"
-# What the boards in this run know about the cluster: the filter raftpi_known describes it.
-raftpi_known: "{{ raftpi_members | raftpi_known(hostvars) }}"
+raftpi_own_member: "{{ raftpi_members | selectattr('host', 'equalto', inventory_hostname) | first }}"
+# What the boards in this run know about the cluster: the filter raftpi_known_nodes describes it.
+raftpi_known_nodes: "{{ raftpi_members | raftpi_known_nodes(hostvars) }}"
 # Members of the cluster that were deleted from the inventory. They keep their trust until they are
 # removed from the cluster.
-raftpi_left: "{{ raftpi_members | raftpi_left_members(hostvars, raftpi_known.members) }}"
+raftpi_unlisted_members: "{{ raftpi_members | raftpi_unlisted_members(hostvars, raftpi_known_nodes.members) }}"
 # The [[member]] tables and the keys, which are the same on all boards.
-raftpi_tables: "{{ raftpi_members | raftpi_tables(hostvars, raftpi_known.online) + raftpi_left }}"
+raftpi_member_tables: "{{ raftpi_members | raftpi_member_tables(hostvars, raftpi_known_nodes.online) + raftpi_unlisted_members }}"
 raftpi_keeps_old_keys: "{{ not ansible_check_mode }}"
-raftpi_trust: >-
+raftpi_trusted_keys: >-
   {{ raftpi_members | raftpi_trusted(hostvars, hostvars | raftpi_given_clients(inventory_hostname) | raftpi_list,
-  raftpi_left, raftpi_keeps_old_keys | bool) }}
-raftpi_published: >-
+  raftpi_unlisted_members, raftpi_keeps_old_keys | bool) }}
+raftpi_published_hash: >-
   {{ (lookup('ansible.builtin.template', 'members.toml.j2') ~ lookup('ansible.builtin.template', 'trusted.toml.j2'))
   | hash('sha256') }}
-raftpi_is_stranger: "{{ raftpi_is_moved and raftpi_me | raftpi_is_stranger(ansible_play_hosts, hostvars) }}"
+raftpi_needs_peer_restart: "{{ raftpi_has_new_identity and raftpi_own_member | raftpi_needs_peer_restart(ansible_play_hosts, hostvars) }}"
 raftpi_core_settings:
   node:
-    id: "{{ raftpi_me.id }}"
+    id: "{{ raftpi_own_member.id }}"
   cluster:
     timing: "{{ raftpi_timing }}"
   chaos:
@@ -33,8 +33,8 @@ raftpi_core_settings:
   log:
     level: "{{ raftpi_log_level }}"
   backup: "{{ {'directory': raftpi_backup, 'keep': raftpi_backup_keep | int} if raftpi_has_backups else {} }}"
-# Release 4adea4d has no backups.
-raftpi_has_backups: "{{ raftpi_backup | default('', true) != '' and raftpi_level | int > 1 }}"
+# Version 0.1.0 with feature level 1 has no backups.
+raftpi_has_backups: "{{ raftpi_backup | default('', true) != '' and raftpi_release_level | int > 1 }}"
 raftpi_key_settings:
   keys: /etc/raftpi/keys
   trusted: /etc/raftpi/trusted.toml
@@ -51,7 +51,7 @@ raftpi_new_command: /usr/bin/env PYTHONPATH={{ raftpi_release_directory }} /usr/
 raftpi_status_command: /usr/local/bin/raftpi status --json --timeout {{ raftpi_status_timeout_s }}
 
 # Options for the commands that make a new cluster. They refuse a wrong value.
-raftpi_bounds: >-
+raftpi_new_cluster_options: >-
   {{ (['--min-revision', raftpi_min_revision | string] if raftpi_min_revision not in [0, '0'] else [])
   + (['--longest-ttl', raftpi_longest_ttl_s | string] if raftpi_longest_ttl_s not in [0, '0'] else []) }}
 
@@ -79,20 +79,20 @@ raftpi_units: >-
 # The services of this board, and their states: the filter raftpi_state describes them.
 raftpi_services: >-
   {{ ['daemon', 'backup'] + (['lamp'] if raftpi_lamp | bool else []) + (['web'] if raftpi_web | bool else []) }}
-raftpi_wanted: >-
+raftpi_wanted_state: >-
   {{ lookup('ansible.builtin.template', 'raftpi.toml.j2')
-  | raftpi_state(raftpi_release, raftpi_wanted_files, raftpi_node_public, raftpi_me, raftpi_client_public) }}
-raftpi_on_disk: >-
+  | raftpi_state(raftpi_release, raftpi_wanted_file_hashes, raftpi_node_public, raftpi_own_member, raftpi_client_public) }}
+raftpi_installed_state: >-
   {{ raftpi_survey.settings
   | raftpi_state(raftpi_survey.current, raftpi_survey.files, raftpi_survey.node_key, none, raftpi_survey.client_key) }}
-raftpi_wanted_files: >-
+raftpi_wanted_file_hashes: >-
   {{ raftpi_units | raftpi_file_hashes(raftpi_repository ~ '/systemd')
   | combine({'ansible.conf': lookup('ansible.builtin.template', 'lamp.conf.j2') | trim | hash('sha256')}) }}
 
 # The failover demo: after how many seconds the LEDs change, for each timing. A disconnected cable
 # is detected within one election timeout. A node counts as cut off after more than three.
-raftpi_show_election_s: "{{ {'wired': 0.3, 'wifi': 3, 'slow': 6}[raftpi_timing] }}"
-raftpi_show_cut_off_s: "{{ {'wired': 1.5, 'wifi': 10, 'slow': 20}[raftpi_timing] }}"
-raftpi_show_back_s: "{{ {'wired': 2, 'wifi': 6, 'slow': 12}[raftpi_timing] }}"
-raftpi_act_verb: "{{ {'pull': 'disconnect', 'plug': 'connect'}[raftpi_act.do] | default('') }}"
-raftpi_act_names: "{{ raftpi_act.hands | map(attribute='name') | join(' and ') }}"
+raftpi_demo_election_s: "{{ {'wired': 0.3, 'wifi': 3, 'slow': 6}[raftpi_timing] }}"
+raftpi_demo_cut_off_s: "{{ {'wired': 1.5, 'wifi': 10, 'slow': 20}[raftpi_timing] }}"
+raftpi_demo_reconnect_s: "{{ {'wired': 2, 'wifi': 6, 'slow': 12}[raftpi_timing] }}"
+raftpi_demo_cable_verb: "{{ {'pull': 'disconnect', 'plug': 'connect'}[raftpi_demo_step.action] | default('') }}"
+raftpi_demo_cable_names: "{{ raftpi_demo_step.cables | map(attribute='name') | join(' and ') }}"

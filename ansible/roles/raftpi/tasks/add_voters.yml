@@ -2,7 +2,7 @@
 # Give boards a vote, one after the other. raftpi_verb is add for boards that are no members, and
 # replace for members that have lost their data.
 - name: Determine who is a member
-  ansible.builtin.import_tasks: cluster.yml
+  ansible.builtin.import_tasks: find_members.yml
 
 - name: Check the variable raftpi_board
   ansible.builtin.assert:
@@ -22,17 +22,17 @@
 
 - name: Print which boards get a vote
   ansible.builtin.debug:
-    msg: "Boards {{ raftpi_will }}: {{ raftpi_without_vote | map(attribute='name') | join(', ') or 'none' }}"
+    msg: "Boards {{ raftpi_join_description }}: {{ raftpi_without_vote | map(attribute='name') | join(', ') or 'none' }}"
   vars:
-    raftpi_will: "{{ 'to be added to the cluster' if raftpi_verb == 'add' else 'to be replaced, because of lost data' }}"
+    raftpi_join_description: "{{ 'to be added to the cluster' if raftpi_verb == 'add' else 'to be replaced, because of lost data' }}"
   changed_when: ansible_check_mode and raftpi_without_vote != []
   run_once: true
 
 # All hosts run each round, but only one of them has something to do. So this is one after the other.
 - name: Give the boards their vote
-  ansible.builtin.include_tasks: vote.yml
+  ansible.builtin.include_tasks: add_one_voter.yml
   loop: "{{ raftpi_without_vote }}"
   loop_control:
-    loop_var: raftpi_joining
-    label: "{{ raftpi_joining.name }}"
-  when: not ansible_check_mode and inventory_hostname == raftpi_joining.host
+    loop_var: raftpi_joining_board
+    label: "{{ raftpi_joining_board.name }}"
+  when: not ansible_check_mode and inventory_hostname == raftpi_joining_board.host

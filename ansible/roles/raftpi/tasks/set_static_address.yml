@@ -3,18 +3,18 @@
 # when neither Ansible nor the daemon uses it.
 - name: Print the settings for the static address
   ansible.builtin.debug:
-    msg: "{{ raftpi_own_interface.name }} would get: {{ raftpi_address_words | join(' ') }}"
+    msg: "{{ raftpi_own_interface.name }} would get: {{ raftpi_nmcli_arguments | join(' ') }}"
   changed_when: true
   when: ansible_check_mode
 
 - name: Change the settings of NetworkManager
   when: not ansible_check_mode
   vars:
-    raftpi_modify: [nmcli, connection, modify, "{{ raftpi_own_interface.uuid }}"]
+    raftpi_nmcli_modify: [nmcli, connection, modify, "{{ raftpi_own_interface.uuid }}"]
   block:
     - name: Set the static address
       ansible.builtin.command:
-        argv: "{{ raftpi_modify + raftpi_address_words }}"
+        argv: "{{ raftpi_nmcli_modify + raftpi_nmcli_arguments }}"
       changed_when: true
 
     # If ansible_host is a name, ssh may use the address that is removed. The next task connects again.
@@ -36,7 +36,7 @@
       ansible.builtin.command:
         argv: "{{ item }}"
       loop:
-        - "{{ raftpi_modify + raftpi_own_interface | raftpi_old_address_words }}"
+        - "{{ raftpi_nmcli_modify + raftpi_own_interface | raftpi_old_nmcli_arguments }}"
         - [nmcli, device, reapply, "{{ raftpi_own_interface.name }}"]
       changed_when: true
 

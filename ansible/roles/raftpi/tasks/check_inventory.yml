@@ -10,22 +10,22 @@
 
 - name: Check the variables
   ansible.builtin.assert:
-    that: raftpi_mistakes == []
-    fail_msg: "{{ raftpi_mistakes | join('. ') }}"
+    that: raftpi_variable_errors == []
+    fail_msg: "{{ raftpi_variable_errors | join('. ') }}"
     quiet: true
   vars:
-    raftpi_names: "{{ raftpi_defaults | difference(['raftpi_clients']) }}"
-    raftpi_values: >-
-      {{ dict(raftpi_names | zip(query('ansible.builtin.vars', *raftpi_names)))
+    raftpi_variable_names: "{{ raftpi_defaults | difference(['raftpi_clients']) }}"
+    raftpi_variable_values: >-
+      {{ dict(raftpi_variable_names | zip(query('ansible.builtin.vars', *raftpi_variable_names)))
       | combine({'raftpi_clients': hostvars | raftpi_given_clients(inventory_hostname)}) }}
-    raftpi_mistakes: "{{ raftpi_values | raftpi_mistakes(raftpi_defaults) + ansible_inventory_sources | raftpi_octal_numbers }}"
+    raftpi_variable_errors: "{{ raftpi_variable_values | raftpi_variable_errors(raftpi_defaults) + ansible_inventory_sources | raftpi_octal_numbers }}"
 
 - name: Warn about unknown variables
   ansible.builtin.debug:
-    msg: "{{ raftpi_unknown }}"
+    msg: "{{ raftpi_unknown_variables }}"
   vars:
-    raftpi_unknown: "{{ hostvars[inventory_hostname] | raftpi_unknown(raftpi_defaults) }}"
-  when: raftpi_unknown != []
+    raftpi_unknown_variables: "{{ hostvars[inventory_hostname] | raftpi_unknown_variables(raftpi_defaults) }}"
+  when: raftpi_unknown_variables != []
 
 # These values are calculated once. Otherwise every use would read the wheel and the inventory
 # again.
@@ -33,7 +33,7 @@
   ansible.builtin.set_fact:
     raftpi_release: "{{ raftpi_release }}"
     raftpi_members: "{{ raftpi_members }}"
-    raftpi_me: "{{ raftpi_me }}"
+    raftpi_own_member: "{{ raftpi_own_member }}"
 
 # The filter raftpi_members has already checked ids, names and addresses.
 - name: Check the inventory

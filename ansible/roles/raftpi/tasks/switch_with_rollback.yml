@@ -4,20 +4,20 @@
     # From now on, the others get the new address and key of this board.
     - name: Determine the new address and key
       ansible.builtin.set_fact:
-        raftpi_waits: false
+        raftpi_awaits_restart: false
 
     - name: Switch to the new release and settings
-      ansible.builtin.import_tasks: switch.yml
+      ansible.builtin.import_tasks: switch_release.yml
 
     - name: Publish the new address and key of this board
       ansible.builtin.include_tasks:
-        file: publish.yml
+        file: publish_members.yml
         apply:
-          delegate_to: "{{ raftpi_target }}"
+          delegate_to: "{{ raftpi_target_host }}"
       loop: "{{ ansible_play_hosts | difference([inventory_hostname]) }}"
       loop_control:
-        loop_var: raftpi_target
-      when: raftpi_is_moved and not ansible_check_mode
+        loop_var: raftpi_target_host
+      when: raftpi_has_new_identity and not ansible_check_mode
 
     - name: Wait until the board has caught up (FAILED - RETRYING means not yet)
       ansible.builtin.command: "{{ raftpi_status_command }}"
@@ -25,14 +25,14 @@
       changed_when: false
       failed_when: false
       check_mode: false
-      until: ansible_check_mode or raftpi_status.stdout | raftpi_works_again(raftpi_status_before.stdout, raftpi_me.id, raftpi_is_stranger)
+      until: ansible_check_mode or raftpi_status.stdout | raftpi_works_again(raftpi_status_before.stdout, raftpi_own_member.id, raftpi_needs_peer_restart)
       delay: 1
       retries: "{{ raftpi_ready_timeout_s | int // 2 }}"
 
     - name: Check that the board has caught up
       ansible.builtin.assert:
-        that: raftpi_status.stdout | raftpi_works_again(raftpi_status_before.stdout, raftpi_me.id, raftpi_is_stranger)
-        fail_msg: "it {{ (raftpi_status.stdout | raftpi_verdict(raftpi_me.id)).state }} after {{ raftpi_ready_timeout_s }} s"
+        that: raftpi_status.stdout | raftpi_works_again(raftpi_status_before.stdout, raftpi_own_member.id, raftpi_needs_peer_restart)
+        fail_msg: "it {{ (raftpi_status.stdout | raftpi_health(raftpi_own_member.id)).state }} after {{ raftpi_ready_timeout_s }} s"
         quiet: true
       when: not ansible_check_mode
 
@@ -43,7 +43,7 @@
       changed_when: false
 
     - name: Save which release and settings are in use
-      ansible.builtin.import_tasks: in_force.yml
+      ansible.builtin.import_tasks: save_applied_state.yml
   rescue:
     - name: Get the reason from the journal
       ansible.builtin.command: journalctl --unit raftpi --unit raftpi-led --unit raftpi-web --lines 12 --output cat --no-pager
@@ -74,34 +74,34 @@
 
     - name: Determine the old address and key
       ansible.builtin.set_fact:
-        raftpi_waits: true
+        raftpi_awaits_restart: true
 
     - name: Publish the old address and key of this board again
       ansible.builtin.include_tasks:
-        file: publish.yml
+        file: publish_members.yml
         apply:
-          delegate_to: "{{ raftpi_target }}"
+          delegate_to: "{{ raftpi_target_host }}"
       loop: "{{ ansible_play_hosts | difference([inventory_hostname]) }}"
       loop_control:
-        loop_var: raftpi_target
-      when: raftpi_is_moved
+        loop_var: raftpi_target_host
+      when: raftpi_has_new_identity
 
     - name: Wait until the board works again
-      ansible.builtin.import_tasks: wait.yml
+      ansible.builtin.import_tasks: wait_for_leader.yml
 
     - name: Stop the run
       ansible.builtin.fail:
         msg:
           - >-
             {{ inventory_hostname }} does not work with release {{ raftpi_release }} and the settings of the inventory:
-            {{ raftpi_reason }}
+            {{ raftpi_failure_reason }}
           - "End of its journal:"
           - "{{ raftpi_journal.stdout_lines }}"
           - >-
-            It has its old release and settings again, and now: {{ (raftpi_status.stdout | raftpi_verdict(raftpi_me.id)).state }}.
+            It has its old release and settings again, and now: {{ (raftpi_status.stdout | raftpi_health(raftpi_own_member.id)).state }}.
             The boards after it were not changed.
           - >-
             To go on, repair the cause and run the playbook again. To go back on all boards, run it with the old release:
             ansible-playbook upgrade.yml -e raftpi_wheel=FILE
       vars:
-        raftpi_reason: "{{ ansible_failed_result.msg | default('see the journal') }}"
+        raftpi_failure_reason: "{{ ansible_failed_result.msg | default('see the journal') }}"

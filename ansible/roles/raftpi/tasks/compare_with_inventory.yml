@@ -4,18 +4,18 @@
     # A board without data has no vote, so nothing is lost if it restarts.
     raftpi_is_new: >-
       {{ not raftpi_survey.is_installed or not raftpi_survey.has_data
-      or raftpi_seen.stdout | default('') | raftpi_is_empty(raftpi_me.id) }}
+      or raftpi_initial_status.stdout | default('') | raftpi_is_empty(raftpi_own_member.id) }}
 
 - name: Determine what differs from the inventory
   ansible.builtin.set_fact:
-    raftpi_wanted: "{{ raftpi_wanted }}"
+    raftpi_wanted_state: "{{ raftpi_wanted_state }}"
     raftpi_changes: >-
-      {{ raftpi_wanted | raftpi_changes(raftpi_on_disk, raftpi_survey.in_force, raftpi_services)
-      + (['address'] if raftpi_address_words | default([]) else []) }}
+      {{ raftpi_wanted_state | raftpi_changes(raftpi_installed_state, raftpi_survey.in_force, raftpi_services)
+      + (['address'] if raftpi_nmcli_arguments | default([]) else []) }}
     # Whether others must get a new address or key of this board as soon as it uses them.
-    raftpi_is_moved: "{{ raftpi_me | raftpi_is_moved(raftpi_survey, raftpi_node_public) }}"
+    raftpi_has_new_identity: "{{ raftpi_own_member | raftpi_has_new_identity(raftpi_survey, raftpi_node_public) }}"
     # Until its turn, a running daemon uses its old address and key.
-    raftpi_waits: >-
+    raftpi_awaits_restart: >-
       {{ not raftpi_is_new and not ansible_check_mode
       and raftpi_survey.units['raftpi.service'].ActiveState == 'active' }}
 

@@ -9,8 +9,8 @@ import pytest
 from tests.ansible.paths import ROLE, load
 from tests.compatibility.versions import RELEASES, TODAY, Version, release_from_history
 
-cast = load("filter_plugins/raftpi_show.py").cast
-show = load("files/show_watch.py")
+cast = load("filter_plugins/raftpi_demo.py").demo_roles
+show = load("files/demo_watch.py")
 
 Poll = dict[int, tuple[str, str, int, str | None]]
 
@@ -57,11 +57,11 @@ def poll(*leds: str | None) -> Poll:
     return {n: (f"pi{n}", roles.get(led, "candidate"), 0, led) for n, led in enumerate(leds, 1)}
 
 
-def act(kind: str, *boards: int, writes: tuple[float, ...] = ()) -> Any:
+def step(kind: str, *boards: int, writes: tuple[float, ...] = ()) -> Any:
     done = show.Writes()
     for moment in writes:
         done.note(moment - 0.005, moment)
-    return show.Act(kind, list(boards), done, 0.0)
+    return show.Step(kind, list(boards), done, 0.0)
 
 
 def every_100_ms(first: float, last: float) -> tuple[float, ...]:
@@ -69,13 +69,13 @@ def every_100_ms(first: float, last: float) -> tuple[float, ...]:
 
 
 def test_normal_needs_a_leader_and_confirmed_writes() -> None:
-    assert act("normal", writes=every_100_ms(0, 2)).take(poll("blue", "green", "green"), 2.0)
-    assert not act("normal").take(poll("blue", "green", "green"), 2.0)
-    assert not act("normal", writes=every_100_ms(0, 2)).take(poll("blue", "green", None), 2.0)
+    assert step("normal", writes=every_100_ms(0, 2)).take(poll("blue", "green", "green"), 2.0)
+    assert not step("normal").take(poll("blue", "green", "green"), 2.0)
+    assert not step("normal", writes=every_100_ms(0, 2)).take(poll("blue", "green", None), 2.0)
 
 
 def test_lost_ends_when_writes_continue_without_the_board() -> None:
-    watched = act("lost", 3, writes=every_100_ms(0, 1))
+    watched = step("lost", 3, writes=every_100_ms(0, 1))
     assert not watched.take(poll("blue", "green", "green"), 0.5)
     assert not watched.take(poll("blue", "green", None), 1.0)
     for moment in every_100_ms(1.5, 3):
@@ -88,7 +88,7 @@ def test_lost_ends_when_writes_continue_without_the_board() -> None:
 
 
 def test_majority_lost_ends_when_the_led_blinks_red_and_no_write_is_confirmed() -> None:
-    watched = act("majority_lost", 1, 2, writes=every_100_ms(0, 1))
+    watched = step("majority_lost", 1, 2, writes=every_100_ms(0, 1))
     assert not watched.take(poll(None, None, "yellow, blinking"), 1.5)
     assert not watched.take(poll(None, None, "red, blinking"), 2.0)
     assert watched.take(poll(None, None, "red, blinking"), 3.1)
@@ -97,12 +97,12 @@ def test_majority_lost_ends_when_the_led_blinks_red_and_no_write_is_confirmed() 
 
 
 def test_majority_lost_does_not_end_while_writes_are_confirmed() -> None:
-    watched = act("majority_lost", 1, 2, writes=every_100_ms(0, 4))
+    watched = step("majority_lost", 1, 2, writes=every_100_ms(0, 4))
     assert not watched.take(poll(None, None, "red, blinking"), 4.1)
 
 
 def test_recovered_ends_when_all_nodes_are_healthy_and_a_write_is_confirmed() -> None:
-    watched = act("recovered", 1, 2)
+    watched = step("recovered", 1, 2)
     assert not watched.take(poll(None, None, "red, blinking"), 1.0)
     assert not watched.take(poll("yellow, blinking", None, "yellow, blinking"), 2.0)
     watched.writes.note(2.4, 2.5)
@@ -113,7 +113,7 @@ def test_recovered_ends_when_all_nodes_are_healthy_and_a_write_is_confirmed() ->
 
 
 def test_leader_lost_ends_when_writes_continue_with_a_new_leader() -> None:
-    watched = act("leader_lost", 1, writes=every_100_ms(0, 1))
+    watched = step("leader_lost", 1, writes=every_100_ms(0, 1))
     assert not watched.take(poll("blue", "green", "green"), 1.0)
     assert not watched.take(poll(None, "yellow, blinking", "green"), 1.2)
     assert not watched.take(poll(None, "blue", "green"), 1.3)
@@ -126,7 +126,7 @@ def test_leader_lost_ends_when_writes_continue_with_a_new_leader() -> None:
 
 
 def test_a_missing_effect_is_reported() -> None:
-    watched = act("lost", 3, writes=every_100_ms(0, 2))
+    watched = step("lost", 3, writes=every_100_ms(0, 2))
     watched.take(poll("blue", "green", "green"), 2.0)
     report = watched.report(poll("blue", "green", "green"), False)
     assert not report["seen"]
@@ -141,7 +141,7 @@ for function in ast.parse(open(sys.argv[1]).read()).body:
     for statement in getattr(function, "body", []):
         first = statement.body[0] if isinstance(statement, ast.Try) else statement
         if isinstance(first, ast.ImportFrom):
-            exec(compile(ast.Module([statement], []), "show_watch.py", "exec"))
+            exec(compile(ast.Module([statement], []), "demo_watch.py", "exec"))
             print(*(alias.name for alias in first.names))
 """
 
@@ -150,6 +150,6 @@ for function in ast.parse(open(sys.argv[1]).read()).body:
 def test_the_script_finds_its_modules_in_every_version(commit: str, tmp_path: Path) -> None:
     """The script also runs on boards with an older version of raftpi."""
     version: Version = TODAY if commit == "today" else release_from_history(commit, tmp_path)
-    imported = version.run("-c", RUN_IMPORTS, str(ROLE / "files/show_watch.py"))
+    imported = version.run("-c", RUN_IMPORTS, str(ROLE / "files/demo_watch.py"))
     assert "from_config" in imported
     assert "describe" in imported

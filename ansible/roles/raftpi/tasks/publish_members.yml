@@ -1,6 +1,6 @@
 ---
 # Tell a board and its running services the keys and addresses of all members. They need no restart
-# for this. The board is raftpi_target, or else the one that runs these tasks.
+# for this. The board is raftpi_target_host, or else the one that runs these tasks.
 - name: Install the public keys
   ansible.builtin.template:
     src: trusted.toml.j2
@@ -19,7 +19,7 @@
     replace: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
     validate: sh -c '/usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
-  when: hostvars[raftpi_target | default(inventory_hostname)].raftpi_survey.settings != {}
+  when: hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.settings != {}
   register: raftpi_members_file
 
 # The gateway reads them by itself. A stopped daemon stays stopped.
@@ -27,7 +27,7 @@
   ansible.builtin.command: systemctl try-reload-or-restart raftpi.service # noqa: command-instead-of-module
   changed_when: raftpi_trusted_file is changed or raftpi_members_file is changed
   when:
-    - "'raftpi.service' in hostvars[raftpi_target | default(inventory_hostname)].raftpi_survey.files"
+    - "'raftpi.service' in hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.files"
     - >-
       raftpi_trusted_file is changed or raftpi_members_file is changed
-      or hostvars[raftpi_target | default(inventory_hostname)].raftpi_survey.in_force.published | default('') != raftpi_published
+      or hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.in_force.published | default('') != raftpi_published_hash

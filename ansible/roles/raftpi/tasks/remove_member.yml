@@ -9,17 +9,17 @@
   run_once: true
 
 - name: Determine who is a member
-  ansible.builtin.import_tasks: cluster.yml
+  ansible.builtin.import_tasks: find_members.yml
   vars:
-    raftpi_leaving: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
+    raftpi_leaving_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
 
 - name: Find the board
   ansible.builtin.set_fact:
-    raftpi_chosen: "{{ raftpi_members | raftpi_find_board(raftpi_board, raftpi_cluster) }}"
+    raftpi_selected_board: "{{ raftpi_members | raftpi_find_board(raftpi_board, raftpi_cluster) }}"
 
 - name: Check that there is such a board
   ansible.builtin.assert:
-    that: raftpi_chosen != {}
+    that: raftpi_selected_board != {}
     fail_msg: >-
       There is no board {{ raftpi_board }}, neither in the inventory nor in the cluster. Its members are
       {{ raftpi_cluster.members | map(attribute='name') | join(', ') }}
@@ -28,38 +28,38 @@
 
 - name: Determine whether the board is a member
   ansible.builtin.set_fact:
-    raftpi_is_member: "{{ raftpi_chosen.id in raftpi_cluster.members | map(attribute='id') }}"
+    raftpi_is_member: "{{ raftpi_selected_board.id in raftpi_cluster.members | map(attribute='id') }}"
 
 - name: Check that the others can continue without it
   ansible.builtin.assert:
-    that: raftpi_obstacle == ""
-    fail_msg: "{{ raftpi_chosen.name }} was not removed: {{ raftpi_obstacle }}"
+    that: raftpi_removal_error == ""
+    fail_msg: "{{ raftpi_selected_board.name }} was not removed: {{ raftpi_removal_error }}"
     quiet: true
   vars:
-    raftpi_obstacle: "{{ raftpi_cluster | raftpi_removal_obstacle(raftpi_chosen) }}"
+    raftpi_removal_error: "{{ raftpi_cluster | raftpi_removal_error(raftpi_selected_board) }}"
   when: raftpi_is_member
   run_once: true
 
 - name: Print what will be done
   ansible.builtin.debug:
     msg: >-
-      {{ raftpi_chosen.name }} {{ 'is removed from the cluster' if raftpi_is_member else 'is no member of the cluster' }}.
-      {{ raftpi_cluster | raftpi_spare_count(raftpi_chosen) }} of the others may fail then
+      {{ raftpi_selected_board.name }} {{ 'is removed from the cluster' if raftpi_is_member else 'is no member of the cluster' }}.
+      {{ raftpi_cluster | raftpi_failure_tolerance(raftpi_selected_board) }} of the others may fail then
   changed_when: ansible_check_mode and raftpi_is_member
   run_once: true
 
 - name: Take the vote of the board away
-  when: raftpi_is_member and inventory_hostname == raftpi_cluster.speaker
+  when: raftpi_is_member and inventory_hostname == raftpi_cluster.command_host
   block:
     - name: Transfer the leadership to another board
       ansible.builtin.command: /usr/local/bin/raftpi transfer
       changed_when: true
-      when: raftpi_cluster.leader == raftpi_chosen.name
+      when: raftpi_cluster.leader == raftpi_selected_board.name
 
     - name: Remove the member
-      ansible.builtin.command: /usr/local/bin/raftpi member remove {{ raftpi_chosen.name }}
+      ansible.builtin.command: /usr/local/bin/raftpi member remove {{ raftpi_selected_board.name }}
       changed_when: true
 
 - name: Stop the services of the board
-  ansible.builtin.include_tasks: disable.yml
-  when: inventory_hostname == raftpi_chosen.host
+  ansible.builtin.include_tasks: disable_services.yml
+  when: inventory_hostname == raftpi_selected_board.host

@@ -5,8 +5,8 @@
   changed_when: false
   failed_when: false
   check_mode: false
-  until: ansible_check_mode or raftpi_status.stdout | raftpi_settled(raftpi_me.id, raftpi_is_complete)
+  until: ansible_check_mode or raftpi_status.stdout | raftpi_has_started(raftpi_own_member.id, raftpi_has_all_hosts)
   delay: 1
   retries: "{{ raftpi_ready_timeout_s | int // 2 }}"
   vars:
-    raftpi_is_complete: "{{ raftpi_members | map(attribute='host') | difference(ansible_play_hosts) == [] }}"
+    raftpi_has_all_hosts: "{{ raftpi_members | map(attribute='host') | difference(ansible_play_hosts) == [] }}"

@@ -6,9 +6,9 @@
   vars:
     raftpi_needs_others: "{{ raftpi_changes | intersect(['daemon', 'address']) != [] and not raftpi_restart_anyway | bool }}"
     # A daemon that an older playbook has started learns new addresses only by its restart.
-    raftpi_strangers: "{{ [] if 'published' in raftpi_survey.in_force else raftpi_members | raftpi_moved(raftpi_survey) }}"
-    raftpi_obstacle: >-
-      {{ raftpi_status_before.stdout | raftpi_obstacle(raftpi_me.id, raftpi_strangers) if raftpi_needs_others else '' }}
+    raftpi_ids_known_after_restart: "{{ [] if 'published' in raftpi_survey.in_force else raftpi_members | raftpi_ids_with_new_address(raftpi_survey) }}"
+    raftpi_restart_error: >-
+      {{ raftpi_status_before.stdout | raftpi_restart_error(raftpi_own_member.id, raftpi_ids_known_after_restart) if raftpi_needs_others else '' }}
   block:
     - name: Wait until the others can do without this board (FAILED - RETRYING means not yet)
       ansible.builtin.command: "{{ raftpi_status_command }}"
@@ -16,15 +16,15 @@
       changed_when: false
       failed_when: false
       check_mode: false
-      until: ansible_check_mode or raftpi_obstacle == ''
+      until: ansible_check_mode or raftpi_restart_error == ''
       delay: 1
       retries: 10
 
     - name: Check that the others can do without this board
       ansible.builtin.assert:
-        that: raftpi_obstacle == ''
+        that: raftpi_restart_error == ''
         fail_msg: >-
-          {{ inventory_hostname }} was not changed: {{ raftpi_obstacle }}. Repair this, then run the playbook again.
+          {{ inventory_hostname }} was not changed: {{ raftpi_restart_error }}. Repair this, then run the playbook again.
           Until then the cluster works with what each board has now.
         quiet: true
       when: not ansible_check_mode
@@ -36,4 +36,4 @@
       changed_when: false
 
     - name: Switch to the new release and settings
-      ansible.builtin.include_tasks: attempt.yml
+      ansible.builtin.include_tasks: switch_with_rollback.yml

@@ -2,7 +2,7 @@
 # Delete everything that this role installs. Debian packages and the network settings stay, because
 # other programs may need them.
 - name: Stop the services
-  ansible.builtin.import_tasks: disable.yml
+  ansible.builtin.import_tasks: disable_services.yml
 
 - name: Find the files of the units
   ansible.builtin.find:
@@ -24,12 +24,12 @@
     path: "{{ item }}"
     state: absent
   loop: "{{ raftpi_unit_paths.files | map(attribute='path') | list + raftpi_installed_paths }}"
-  register: raftpi_deleted
+  register: raftpi_delete_result
 
 - name: Let systemd forget the units
   ansible.builtin.systemd_service:
     daemon_reload: true
-  when: raftpi_deleted is changed # noqa: no-handler
+  when: raftpi_delete_result is changed # noqa: no-handler
 
 - name: Delete the data
   ansible.builtin.file:

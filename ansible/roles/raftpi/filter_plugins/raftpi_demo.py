@@ -3,7 +3,7 @@
 import json
 
 
-def cast(output, members):
+def demo_roles(output, members):
     """Return the roles of the boards in the demo: `watcher`, `leader`, `lost` and `majority`.
 
     `lost` is the first follower to be disconnected. `majority` are all boards that are disconnected
@@ -35,4 +35,4 @@ class FilterModule:
 
     def filters(self):
         """Return the filters by name."""
-        return {"raftpi_cast": cast}
+        return {"raftpi_demo_roles": demo_roles}

@@ -3,7 +3,7 @@
 # and reach them at the one that the others know.
 - name: Try the addresses in the inventory
   ansible.builtin.command: cat /etc/raftpi/raftpi.toml
-  register: _raftpi_reached
+  register: _raftpi_probe
   changed_when: false
   failed_when: false
   ignore_unreachable: true
@@ -15,13 +15,13 @@
 
 - name: Check that the boards can get their new addresses
   ansible.builtin.assert:
-    that: raftpi_stuck == []
+    that: raftpi_hosts_without_new_address == []
     fail_msg: >-
-      {{ raftpi_stuck | join(', ') }} cannot be reached at the new address. Give it this address first, in your router or
+      {{ raftpi_hosts_without_new_address | join(', ') }} cannot be reached at the new address. Give it this address first, in your router or
       on the board, or set raftpi_static_address in the inventory. Then run this playbook again. Nothing was changed
     quiet: true
   vars:
-    raftpi_stuck: >-
+    raftpi_hosts_without_new_address: >-
       {{ _raftpi_old_addresses | reject('in', ansible_play_hosts | map('extract', hostvars)
       | selectattr('raftpi_static_address', 'defined') | map(attribute='inventory_hostname')) | list }}
   run_once: true
@@ -33,7 +33,7 @@
 
 - name: Look for NetworkManager, which changes the address
   ansible.builtin.command: systemctl is-active NetworkManager # noqa: command-instead-of-module
-  register: raftpi_manager
+  register: _raftpi_network_manager
   changed_when: false
   failed_when: false
   check_mode: false
@@ -41,13 +41,13 @@
 
 - name: Check that NetworkManager can change the addresses
   ansible.builtin.assert:
-    that: raftpi_without_manager == []
+    that: raftpi_without_network_manager == []
     fail_msg: >-
-      {{ raftpi_without_manager | join(', ') }} has no NetworkManager, so this playbook cannot change its address. Change it
+      {{ raftpi_without_network_manager | join(', ') }} has no NetworkManager, so this playbook cannot change its address. Change it
       in the settings of the board, then run the playbook again. Nothing was changed
     quiet: true
   vars:
-    raftpi_managers: "{{ _raftpi_old_addresses | map('extract', hostvars, ['raftpi_manager', 'rc']) }}"
-    raftpi_without_manager: >-
-      {{ _raftpi_old_addresses | zip(raftpi_managers) | rejectattr(1, 'equalto', 0) | map(attribute=0) | list }}
+    raftpi_network_manager_codes: "{{ _raftpi_old_addresses | map('extract', hostvars, ['_raftpi_network_manager', 'rc']) }}"
+    raftpi_without_network_manager: >-
+      {{ _raftpi_old_addresses | zip(raftpi_network_manager_codes) | rejectattr(1, 'equalto', 0) | map(attribute=0) | list }}
   run_once: true

@@ -1,7 +1,7 @@
 ---
 # All boards work with the new release and settings. So nothing needs the old keys any more.
 - name: Drop old keys
-  ansible.builtin.import_tasks: publish.yml
+  ansible.builtin.import_tasks: publish_members.yml
   when: not ansible_check_mode
   vars:
     raftpi_keeps_old_keys: false
@@ -14,7 +14,7 @@
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
 
 - name: Save which release, settings and keys are in use
-  ansible.builtin.import_tasks: in_force.yml
+  ansible.builtin.import_tasks: save_applied_state.yml
   vars:
     raftpi_keeps_old_keys: false
 
@@ -25,5 +25,5 @@
   loop: "{{ ['previous'] + raftpi_old_releases }}"
   vars:
     raftpi_old_releases: >-
-      {{ raftpi_survey.releases | raftpi_outdated(raftpi_release, raftpi_old_release_count | int, raftpi_survey.current)
+      {{ raftpi_survey.releases | raftpi_outdated_releases(raftpi_release, raftpi_old_release_count | int, raftpi_survey.current)
       | map('regex_replace', '^', 'releases/') | list }}

@@ -22,12 +22,12 @@
 
     - name: Determine the new settings
       ansible.builtin.set_fact:
-        raftpi_address_words: >-
-          {{ raftpi_own_interface | raftpi_address_words(raftpi_static_address, raftpi_gateway, raftpi_dns | raftpi_list,
-          [ansible_host | default('')] + raftpi_listens_at) }}
+        raftpi_nmcli_arguments: >-
+          {{ raftpi_own_interface | raftpi_nmcli_arguments(raftpi_static_address, raftpi_gateway, raftpi_dns | raftpi_list,
+          [ansible_host | default('')] + raftpi_listen_addresses) }}
       vars:
-        raftpi_listens_at: >-
-          {{ raftpi_survey.settings.member | default([]) | selectattr('id', 'equalto', raftpi_me.id)
+        raftpi_listen_addresses: >-
+          {{ raftpi_survey.settings.member | default([]) | selectattr('id', 'equalto', raftpi_own_member.id)
           | map(attribute='peer') | map('urlsplit', 'hostname') | list }}
 
 - name: Create the directory for settings of systemd
@@ -95,10 +95,10 @@
     state: "{{ 'present' if raftpi_boot_lamp | bool else 'absent' }}"
     block: |
       [all]
-      gpio={{ raftpi_lamp_settings.red | default(17) }}=op,{{ 'dl' if raftpi_anode else 'dh' }}
-      gpio={{ raftpi_lamp_settings.green | default(27) }},{{ raftpi_lamp_settings.blue | default(22) }}=op,{{ 'dh' if raftpi_anode else 'dl' }}
+      gpio={{ raftpi_lamp_settings.red | default(17) }}=op,{{ 'dl' if raftpi_is_common_anode else 'dh' }}
+      gpio={{ raftpi_lamp_settings.green | default(27) }},{{ raftpi_lamp_settings.blue | default(22) }}=op,{{ 'dh' if raftpi_is_common_anode else 'dl' }}
   vars:
-    raftpi_anode: "{{ raftpi_lamp_settings.common | default('cathode') == 'anode' }}"
+    raftpi_is_common_anode: "{{ raftpi_lamp_settings.common | default('cathode') == 'anode' }}"
   when: raftpi_survey.boot_config != ""
 
 # avahi reads the file at once. Then `raftpi discover` finds the board.

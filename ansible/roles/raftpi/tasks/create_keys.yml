@@ -23,14 +23,14 @@
   when: raftpi_new_client_key.stdout is defined
 
 - name: Create the next keys
-  ansible.builtin.import_tasks: next_keys.yml
-  when: raftpi_new_keys | bool and raftpi_board | string in ["", raftpi_me.name, raftpi_me.host, raftpi_me.id | string]
+  ansible.builtin.import_tasks: create_next_keys.yml
+  when: raftpi_new_keys | bool and raftpi_board | string in ["", raftpi_own_member.name, raftpi_own_member.host, raftpi_own_member.id | string]
 
 - name: Check that the keys of all members are known
   ansible.builtin.assert:
-    that: raftpi_trust.unknown == []
+    that: raftpi_trusted_keys.unknown == []
     fail_msg: >-
-      The public keys of these boards are unknown: {{ raftpi_trust.unknown | join(', ') }}. Start them and
+      The public keys of these boards are unknown: {{ raftpi_trusted_keys.unknown | join(', ') }}. Start them and
       run the playbook again without --limit, or remove them from the inventory.
     quiet: true
   when: not ansible_check_mode

@@ -4,4 +4,4 @@
   ansible.builtin.command: /usr/local/bin/raftpi transfer
   changed_when: true
   failed_when: false
-  when: raftpi_status_before.stdout | default('') | raftpi_leads(raftpi_me.id)
+  when: raftpi_status_before.stdout | default('') | raftpi_leads(raftpi_own_member.id)

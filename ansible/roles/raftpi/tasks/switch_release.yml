@@ -3,11 +3,11 @@
 
 # When an old address is removed, the connections that the daemon has opened from it break.
 - name: Transfer the leadership before a change of address
-  ansible.builtin.import_tasks: transfer.yml
+  ansible.builtin.import_tasks: transfer_leadership.yml
   when: "'address' in raftpi_changes"
 
 - name: Set the static address
-  ansible.builtin.import_tasks: address.yml
+  ansible.builtin.import_tasks: set_static_address.yml
   when: "'address' in raftpi_changes"
 
 - name: Install the command raftpi
@@ -73,7 +73,7 @@
   when: raftpi_has_next_keys
 
 - name: Transfer the leadership before a restart
-  ansible.builtin.import_tasks: transfer.yml
+  ansible.builtin.import_tasks: transfer_leadership.yml
   when: "'daemon' in raftpi_changes and 'address' not in raftpi_changes"
 
 # It reports that it is ready when it has read its data and listens. A new place for backups needs no

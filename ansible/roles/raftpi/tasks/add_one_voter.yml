@@ -5,13 +5,13 @@
   ansible.builtin.systemd_service:
     name: raftpi
     state: stopped
-  when: raftpi_joining.has_data
+  when: raftpi_joining_board.has_data
 
 - name: Wait until the board has received all data and has a vote (FAILED - RETRYING means not yet)
   ansible.builtin.command: /usr/local/bin/raftpi rejoin --force --start --timeout 60
-  register: raftpi_joined
+  register: raftpi_rejoin_result
   changed_when: true
   # 3 and 4: it needs more time, or there is no leader at the moment.
-  until: raftpi_joined.rc not in [3, 4]
+  until: raftpi_rejoin_result.rc not in [3, 4]
   delay: 1
   retries: "{{ raftpi_vote_timeout_s | int // 60 }}"

@@ -1,11 +1,11 @@
 """Watch the cluster from one board during one step of the failover demo, and report the result.
 
-    show_watch.py ACT READY_FILE --boards 2,3 --timeout 60
+    demo_watch.py STEP READY_FILE --boards 2,3 --timeout 60
 
 The script writes a value about twenty times a second, and polls the status of every node. It
 creates READY_FILE when it has seen the state before a cable is disconnected. At the end it prints a
 JSON object: `seen` (whether the expected effect was seen), `lines` of text for users, and
-`measured` times in milliseconds. ACT is normal, lost, majority_lost, recovered, leader_lost or
+`measured` times in milliseconds. STEP is normal, lost, majority_lost, recovered, leader_lost or
 leader_back.
 """
 
@@ -53,7 +53,7 @@ class Writes:
         return max((later - earlier for earlier, later in pairs), default=0.0)
 
 
-class Act:
+class Step:
     """One step of the demo.
 
     It processes polls of the cluster until it has seen the expected effect. A poll is a dictionary:
@@ -225,7 +225,7 @@ def write(client, writes, stop):
         stop.wait(PAUSE_S)
 
 
-def watch(act, client, ready_file, timeout_s):
+def watch(step, client, ready_file, timeout_s):
     """Poll until the step is finished or the time is up.
 
     Return the last poll, and whether it is finished.
@@ -235,9 +235,9 @@ def watch(act, client, ready_file, timeout_s):
     poll = {}
     while not is_finished and time.monotonic() < until:
         found = poll_nodes(client)
-        if set(act.boards) <= set(found):
+        if set(step.boards) <= set(found):
             poll = found
-            is_finished = act.take(poll, time.monotonic())
+            is_finished = step.take(poll, time.monotonic())
             ready_file.touch()
         time.sleep(PAUSE_S)
     return poll, is_finished
@@ -250,11 +250,11 @@ def main():
 
     try:
         from raftpi.cli.connection import from_config
-    except ImportError:  # the board runs release 4adea4d
+    except ImportError:  # the board runs 0.1.0 with feature level 1
         from raftpi.cli.board_config import from_config
 
     parser = argparse.ArgumentParser()
-    parser.add_argument("act")
+    parser.add_argument("step")
     parser.add_argument("ready_file", type=Path)
     parser.add_argument("--boards", default="")
     parser.add_argument("--timeout", type=float, default=60.0)
@@ -263,19 +263,19 @@ def main():
     endpoints, key = where.endpoints, where.key or None
     writes, stop = Writes(), threading.Event()
     boards = [int(board) for board in arguments.boards.split(",") if board]
-    act = Act(arguments.act, boards, writes, time.monotonic())
+    step = Step(arguments.step, boards, writes, time.monotonic())
     with (
         Client(endpoints, timeout_s=WRITE_TIMEOUT_S, key=key) as writing,
         Client(endpoints, timeout_s=SURVEY_TIMEOUT_S, key=key) as asking,
     ):
         thread = threading.Thread(target=write, args=(writing, writes, stop), daemon=True)
         thread.start()
-        poll, is_finished = watch(act, asking, arguments.ready_file, arguments.timeout)
+        poll, is_finished = watch(step, asking, arguments.ready_file, arguments.timeout)
         stop.set()
         thread.join(timeout=5)
     if not poll:
         sys.exit("no member answers")
-    print(json.dumps(act.report(poll, is_finished)))
+    print(json.dumps(step.report(poll, is_finished)))
 
 
 if __name__ == "__main__":

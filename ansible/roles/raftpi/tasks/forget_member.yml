@@ -1,0 +1,29 @@
+---
+# Let all boards that still belong to the cluster forget the key and the address of the board that was
+# removed (raftpi_selected_board).
+- name: Collect information about the remaining boards
+  ansible.builtin.import_tasks: survey.yml
+  vars:
+    raftpi_release: none
+  when: inventory_hostname != raftpi_selected_board.host
+
+- name: Forget the key and the address
+  ansible.builtin.import_tasks: publish_members.yml
+  vars:
+    raftpi_members: "{{ groups['raftpi'] | difference([raftpi_selected_board.host]) | raftpi_members(hostvars) }}"
+    raftpi_unlisted_members: >-
+      {{ raftpi_members | raftpi_unlisted_members(hostvars, raftpi_known_nodes.members | difference([raftpi_selected_board.id])) }}
+  when: inventory_hostname != raftpi_selected_board.host and raftpi_survey.is_installed
+
+- name: Print what is left to do
+  ansible.builtin.debug:
+    msg: >-
+      {{ raftpi_selected_board.name }} {{ 'would be' if ansible_check_mode else 'is' }} removed from the cluster.
+      {{ raftpi_left_to_do }}
+  vars:
+    raftpi_is_reached: "{{ raftpi_selected_board.host in ansible_play_hosts }}"
+    raftpi_left_to_do: >-
+      {{ 'Nothing is left to do: it is not in the inventory' if raftpi_selected_board.host == ''
+      else 'Delete ' ~ raftpi_selected_board.host ~ ' from the inventory now' ~ (', or first uninstall.yml -e raftpi_board='
+      ~ raftpi_selected_board.name if raftpi_is_reached else '. The board could not be reached, so it may still run') }}
+  run_once: true

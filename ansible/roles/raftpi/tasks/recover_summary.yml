@@ -1,0 +1,11 @@
+---
+- name: Print what is left to do
+  ansible.builtin.debug:
+    msg: >-
+      The cluster works without {{ raftpi_missing_names | join(' and ') }}. Does a lost board work again, or have a new SD card?
+      Switch it on and run add.yml. Delete the others from the inventory
+  vars:
+    raftpi_non_members: "{{ raftpi_members | rejectattr('id', 'in', raftpi_cluster.members | map(attribute='id')) }}"
+    raftpi_missing_names: "{{ raftpi_non_members | raftpi_unreachable(hostvars) }}"
+  when: raftpi_missing_names != [] and not ansible_check_mode
+  run_once: true
