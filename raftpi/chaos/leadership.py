@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from raftpi.client.status_changes import LatestStatuses, StatusSource
+from raftpi.health.leader import leader_with_lease
 from raftpi.health.status_led import HUNG_AFTER_US
 from raftpi.status import Condition, NodeStatus
 
@@ -19,19 +20,6 @@ class LeadershipPeriod:
     until_us: int
 
 
-def find_leader(statuses: LatestStatuses) -> NodeStatus | None:
-    """Return the status of the leader: it is connected, and its lease has not expired.
-
-    If two boards say that they lead, the one with the newer term does.
-    """
-    leading = [
-        status
-        for status, age_us, connected in statuses.values()
-        if connected and status.role == "leader" and status.lease_us > age_us
-    ]
-    return max(leading, key=lambda status: status.term, default=None)
-
-
 def member_names(leader: NodeStatus) -> dict[int, str]:
     """Return the names of all boards in this leader's cluster, by id."""
     names = {leader.id: leader.name} | {peer.id: peer.name for peer in leader.peers}
@@ -40,7 +28,7 @@ def member_names(leader: NodeStatus) -> dict[int, str]:
 
 def find_problem(statuses: LatestStatuses) -> str:
     """Return the first problem of the cluster in a few words, or "" if every board is healthy."""
-    leader = find_leader(statuses)
+    leader = leader_with_lease(statuses)
     if leader is None:
         return "there is no leader"
     for node, name in member_names(leader).items():
@@ -94,7 +82,7 @@ class LeadershipHistory:
     def update(self, statuses: LatestStatuses, now_us: int) -> str:
         """Process the current statuses; return a sentence about a new leader, or ""."""
         last = self.periods[-1] if self.periods else None
-        leader = find_leader(statuses)
+        leader = leader_with_lease(statuses)
         if leader is None:
             self._has_lost_lease = (
                 self._has_lost_lease or last is None or not _may_still_lead(last, statuses)

@@ -19,7 +19,6 @@ from raftpi import __version__
 from raftpi.chaos.leadership import (
     LeadershipHistory,
     StatusTracker,
-    find_leader,
     find_problem,
     member_names,
 )
@@ -28,6 +27,7 @@ from raftpi.chaos.result import DrillResult, DrillState, RogueResult, judge, lon
 from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.status_changes import LatestStatuses, StatusSource
 from raftpi.errors import RaftpiError, Refused, Unavailable
+from raftpi.health.leader import leader_with_lease
 from raftpi.status import NodeStatus
 from raftpi.system import clock
 
@@ -214,7 +214,7 @@ class DrillRun:
 
     async def _inject_faults(self) -> None:
         """Inject all faults at once. Raises RaftpiError if a board refuses."""
-        self._leader_at_fault = find_leader(self._statuses)
+        self._leader_at_fault = leader_with_lease(self._statuses)
         if self._leader_at_fault is None:
             raise Unavailable("there is no leader, so no fault can be injected")
         self._orders = make_fault_orders(
@@ -317,7 +317,7 @@ class DrillRun:
     def _rogue_result(self) -> RogueResult | None:
         if self._leader_at_fault is None:
             return None
-        now = find_leader(self._statuses)
+        now = leader_with_lease(self._statuses)
         term_after = now.term if now is not None else self._leader_at_fault.term
         count = self._read_pre_vote_count() - self._first_pre_vote_count
         return RogueResult(
@@ -514,7 +514,7 @@ class Drills:
     async def _check(
         self, plan: DrillPlan, client: "AsyncClient", statuses: LatestStatuses
     ) -> None:
-        problem, leader = find_problem(statuses), find_leader(statuses)
+        problem, leader = find_problem(statuses), leader_with_lease(statuses)
         if problem or leader is None:
             raise Refused(f"a drill needs a healthy cluster: {problem}")
         given = make_fault_orders(plan, member_names(leader), leader.id)

@@ -11,6 +11,7 @@ from raftpi.cli.connection import TIMEOUT_S, connect
 from raftpi.cli.output import columns, print_json, print_line
 from raftpi.client.known_nodes import match_name
 from raftpi.errors import Refused, Timeout
+from raftpi.health.leader import newest_leader
 from raftpi.system import clock
 
 if TYPE_CHECKING:
@@ -231,9 +232,7 @@ def _wait_for_leader(
 
 
 def _leader(client: "Client", deadline: _Deadline) -> "NodeStatus | None":
-    statuses = client.status(timeout_s=deadline.status_s)
-    leaders = [status for status in statuses if status.role == "leader"]
-    return max(leaders, key=lambda status: status.term, default=None)
+    return newest_leader(client.status(timeout_s=deadline.status_s))
 
 
 # --- raftpi identify ------------------------------------------------------------------------

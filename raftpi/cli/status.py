@@ -28,11 +28,11 @@ from raftpi.formats.json_documents import (
     SHORTEST_ESTIMATE_US,
     delay_us,
     estimated_bytes,
-    newest_leader,
     silent_document,
     status_document,
     wear_document,
 )
+from raftpi.health.leader import newest_leader
 from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.health.status_led import describe, led_state
 from raftpi.status import (

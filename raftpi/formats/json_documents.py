@@ -27,6 +27,7 @@ from raftpi.coordination import (
     ValueIs,
 )
 from raftpi.errors import UsageError
+from raftpi.health.leader import newest_leader
 from raftpi.health.status_led import (
     HUNG_AFTER_US,
     IDENTIFY,
@@ -371,12 +372,6 @@ def empty_status(node_id: int, name: str) -> NodeStatus:
         applied_index=0,
         durable_index=0,
     )
-
-
-def newest_leader(statuses: Iterable[NodeStatus]) -> NodeStatus | None:
-    """Return the leader with the newest term, or None. An old leader may not know of it yet."""
-    leaders = [status for status in statuses if status.role == "leader"]
-    return max(leaders, key=lambda status: status.term, default=None)
 
 
 def leader_of(views: Mapping[int, NodeView]) -> NodeStatus | None:

@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 from raftpi.client.find_cluster import NoCluster
 from raftpi.errors import RaftpiError, Unavailable
 from raftpi.formats.endpoint import parse_endpoint
+from raftpi.health.leader import newest_leader
 from raftpi.local_cluster import files, processes
 from raftpi.local_cluster.files import (
     ClusterRecord,
@@ -437,12 +438,6 @@ def _wait_for_ports(node: LocalNode) -> None:
             time.sleep(0.02)
 
 
-def leader_of(statuses: "Sequence[NodeStatus]") -> "NodeStatus | None":
-    """Return the leader of the highest term in these statuses, or None."""
-    leaders = [status for status in statuses if status.role == "leader"]
-    return max(leaders, key=lambda status: status.term, default=None)
-
-
 def wait_for_leader(
     endpoints: Callable[[], Sequence[str]],
     timeout_s: float,
@@ -461,7 +456,7 @@ def wait_for_leader(
         living = endpoints()
         statuses = _ask(ask, living, deadline)
         now = time.monotonic()
-        leader = leader_of(statuses)
+        leader = newest_leader(statuses)
         if leader is not None:
             agreed_by = agreed_by or min(now + AGREEMENT_S, deadline)
             agreed = [status for status in statuses if status.leader == leader.id]

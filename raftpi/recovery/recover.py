@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from raftpi.client.known_nodes import match_name
 from raftpi.errors import DamagedData, RaftpiError, Refused
 from raftpi.fsck.held_state import HeldState
+from raftpi.health.leader import leader_with_quorum
 from raftpi.kv.first_state import LastingState
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.failed_entry import BEFORE_FAILED_ENTRY
 from raftpi.raft.configuration import majority
 from raftpi.recovery.bounds import Bounds, bounds_in, bounds_of, highest, set_aside_paths
 from raftpi.recovery.new_cluster import NewCluster, found_cluster
-from raftpi.recovery.rejoin import leader_of
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
 from raftpi.storage.disk import Disk
@@ -98,7 +98,7 @@ def check_lost(
             + f"--lost must name all boards that had a vote, but not this one: {_listed(others)}. "
             f"{_demand(others)} Nothing was changed. Then run: " + _command(target, best, others)
         )
-    leader = leader_of(statuses)
+    leader = leader_with_quorum(statuses)
     if leader is not None and leader.id != target.node_id:
         raise Refused(f"{_no_need(leader, best, target)} Nothing was changed")
     running = [status.name for status in statuses if status.name in others]
@@ -153,7 +153,7 @@ def advice(
     statuses: Sequence[NodeStatus],
 ) -> list[str]:
     """Return what to do next."""
-    leader = leader_of(statuses)
+    leader = leader_with_quorum(statuses)
     if leader is not None:
         return [_no_need(leader, best, target)]
     own_id = target.node_id if target is not None else best.identity.node_id

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Refused, Unavailable
 from raftpi.fsck.repair import DirectoryState
+from raftpi.health.leader import leader_with_quorum
 from raftpi.health.several_clusters import NodeInCluster, clusters_of
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
@@ -51,7 +52,7 @@ def check_set_aside(
     Raises Refused if it is intact, and Unavailable if the other nodes cannot add this one now.
     That may change when they have elected a leader.
     """
-    leader = leader_of(statuses)
+    leader = leader_with_quorum(statuses)
     if is_forced:
         # After `raftpi recover`, `raftpi rejoin --force` must be run on all other boards. On this
         # one it would remove the only copy of the data.
@@ -88,7 +89,7 @@ def check_set_aside(
 
 def unknown_cluster_warning(found: DirectoryState, statuses: Sequence[NodeStatus]) -> str:
     """Return a warning if the leader's cluster was made without knowing that of the directory."""
-    leader = leader_of(statuses)
+    leader = leader_with_quorum(statuses)
     if leader is None or found.cluster_id in (0, leader.cluster_id):
         return ""
     if found.snapshot_index // RECOVERED_INDEX_STEP < leader.commit_index // RECOVERED_INDEX_STEP:
@@ -104,7 +105,7 @@ def why_not_without(statuses: Sequence[NodeStatus], node_id: int) -> str:
     others = [status for status in statuses if status.id != node_id]
     if not others:
         return "no other node answers"
-    leader = leader_of(others)
+    leader = leader_with_quorum(others)
     source = leader or max(others, key=lambda status: status.term)
     voters: dict[int, str] = {p.id: p.name for p in source.peers if _has_vote(p.standing)}
     if _has_vote(source.standing):
@@ -126,21 +127,6 @@ def why_not_without(statuses: Sequence[NodeStatus], node_id: int) -> str:
     return ""
 
 
-def leader_of(statuses: Sequence[NodeStatus]) -> NodeStatus | None:
-    """Return the leader that has a quorum according to its status, or None."""
-    leaders = [
-        status
-        for status in statuses
-        if status.role == "leader" and status.quorum_silence_us <= status.election_max_us
-    ]
-    # A node of an earlier cluster may lead as well, see `raftpi recover`.
-    return max(
-        leaders,
-        key=lambda status: (status.commit_index // RECOVERED_INDEX_STEP, status.term),
-        default=None,
-    )
-
-
 def _has_vote(standing: str) -> bool:
     return standing in ("voter", "leaving")
 
@@ -148,7 +134,7 @@ def _has_vote(standing: str) -> bool:
 def _has_vote_of_leader(target: Target, statuses: Sequence[NodeStatus]) -> bool:
     """Return whether the node runs, and the leader counts its vote."""
     own = next((status for status in statuses if status.id == target.node_id), None)
-    leader = leader_of(statuses)
+    leader = leader_with_quorum(statuses)
     if own is None or leader is None:
         return False
     votes = [peer.replica_id for peer in leader.peers if _has_vote(peer.standing)]
@@ -184,7 +170,7 @@ class JoinStep:
 def next_step(target: Target, statuses: Sequence[NodeStatus], *, is_started: bool) -> JoinStep:
     """Return the next step to a vote. `is_started`: its daemon was told to start."""
     own = next((status for status in statuses if status.id == target.node_id), None)
-    leader = leader_of([status for status in statuses if status.id != target.node_id])
+    leader = leader_with_quorum([status for status in statuses if status.id != target.node_id])
     if own is None:
         hint = f"start it: `{target.start_command}`"
         if is_started:

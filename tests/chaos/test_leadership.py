@@ -1,7 +1,8 @@
 """Leadership and health of a cluster, according to the statuses of its boards."""
 
-from raftpi.chaos.leadership import LeadershipHistory, find_leader, find_problem
+from raftpi.chaos.leadership import LeadershipHistory, find_problem
 from raftpi.client.status_changes import LatestStatuses
+from raftpi.health.leader import leader_with_lease
 from tests.chaos.fakes import healthy_statuses, make_status
 
 
@@ -12,16 +13,16 @@ def disconnected(sights: LatestStatuses, node: int) -> LatestStatuses:
 
 def test_a_leader_is_connected_and_its_lease_has_not_expired() -> None:
     status = make_status(1)
-    leader = find_leader({1: (status, 119_000, True)})
+    leader = leader_with_lease({1: (status, 119_000, True)})
     assert leader is status
-    assert find_leader({1: (status, 120_000, True)}) is None
-    assert find_leader({1: (status, 1_000, False)}) is None
-    assert find_leader({1: (make_status(1, lease_us=0), 1_000, True)}) is None
+    assert leader_with_lease({1: (status, 120_000, True)}) is None
+    assert leader_with_lease({1: (status, 1_000, False)}) is None
+    assert leader_with_lease({1: (make_status(1, lease_us=0), 1_000, True)}) is None
 
 
 def test_of_two_leaders_the_one_with_the_newer_term_counts() -> None:
     both = {1: (make_status(1), 0, True), 2: (make_status(2, leader=2, term=5), 0, True)}
-    found = find_leader(both)
+    found = leader_with_lease(both)
     assert found is not None
     assert found.id == 2
 

@@ -63,12 +63,6 @@ def test_the_result_is_none_without_a_leader_in_time(clock: FakeTime) -> None:
     assert clock.now_s == pytest.approx(103.0, abs=0.01)
 
 
-def test_the_leader_of_the_highest_term_counts() -> None:
-    newer = status_of(2, "leader", 2, term=9)
-    assert cluster.leader_of([LEADER, newer, status_of(3)]) is newer
-    assert cluster.leader_of([status_of(3)]) is None
-
-
 def test_errors_of_the_client_do_not_end_the_waiting(clock: FakeTime) -> None:
     answers: list[list[NodeStatus]] = [[status_of(2)]]
 

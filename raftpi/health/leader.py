@@ -1,0 +1,50 @@
+"""Which node leads, according to the statuses of the nodes.
+
+Several nodes may say that they lead, because an old leader does not learn of a new one at once.
+The functions here differ in the evidence that they ask for. Each returns None if no node has it.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
+
+from raftpi.command import RECOVERED_INDEX_STEP
+
+if TYPE_CHECKING:
+    from raftpi.status import NodeStatus
+
+
+def newest_leader(statuses: "Iterable[NodeStatus]") -> "NodeStatus | None":
+    """Return the leader with the highest term. It may have lost its majority already."""
+    leaders = [status for status in statuses if status.role == "leader"]
+    return max(leaders, key=lambda status: status.term, default=None)
+
+
+def leader_with_lease(latest: "Mapping[int, tuple[NodeStatus, int, bool]]") -> "NodeStatus | None":
+    """Return the newest leader that is connected and whose lease has not expired by now.
+
+    `latest` has for each node its last status, the age of that in microseconds, and whether the
+    node is connected.
+    """
+    return newest_leader(
+        status
+        for status, age_us, is_connected in latest.values()
+        if is_connected and status.lease_us > age_us
+    )
+
+
+def leader_with_quorum(statuses: "Iterable[NodeStatus]") -> "NodeStatus | None":
+    """Return the newest leader to which a majority has answered within an election timeout.
+
+    A leader of the cluster from before a recovery may still run, with a higher term. So the later
+    cluster counts first, and then the term.
+    """
+    leaders = [
+        status
+        for status in statuses
+        if status.role == "leader" and status.quorum_silence_us <= status.election_max_us
+    ]
+    return max(
+        leaders,
+        key=lambda status: (status.commit_index // RECOVERED_INDEX_STEP, status.term),
+        default=None,
+    )
