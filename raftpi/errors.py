@@ -28,9 +28,17 @@ class Timeout(RaftpiError):
 
 
 class Unavailable(RaftpiError):
-    """There is no leader, no majority or no connection. Nothing was changed."""
+    """There is no leader, no majority or no connection. Nothing was changed.
+
+    `missing` is "connection" if a node that is needed cannot be reached, "quorum" if the nodes that
+    answer have no majority, and else "".
+    """
 
     exit_code = 4
+
+    def __init__(self, *args: object, missing: str = "") -> None:
+        super().__init__(*args)
+        self.missing = missing
 
 
 class UsageError(RaftpiError):

@@ -48,6 +48,12 @@ class DrillResult:
     rogue: RogueResult | None = None
 
 
+class StatusEvent(str):
+    """An event of a drill that everybody who follows the statuses of the nodes sees too."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillState:
     """The current state of a drill; `dataclasses.asdict` turns it into JSON.

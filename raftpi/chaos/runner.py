@@ -23,7 +23,14 @@ from raftpi.chaos.leadership import (
     member_names,
 )
 from raftpi.chaos.plan import CATALOGUE, DrillKind, DrillPlan, FaultOrder, make_fault_orders
-from raftpi.chaos.result import DrillResult, DrillState, RogueResult, judge, longest_gap_us
+from raftpi.chaos.result import (
+    DrillResult,
+    DrillState,
+    RogueResult,
+    StatusEvent,
+    judge,
+    longest_gap_us,
+)
 from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.status_changes import LatestStatuses, StatusSource
 from raftpi.errors import RaftpiError, Refused, Unavailable
@@ -183,7 +190,7 @@ class DrillRun:
         """Read the statuses, and do what is due in this phase."""
         now_us = self._clock_us()
         self._statuses = self._watch_statuses()
-        self._add_event(self.leadership.update(self._statuses, now_us))
+        self._add_event(StatusEvent(self.leadership.update(self._statuses, now_us)))
         self._report_restarts(now_us)
         since_us = now_us - self.phases[-1][0]
         if self._is_end_requested:
@@ -249,7 +256,7 @@ class DrillRun:
                 self.phase_start_us("fault") or 0
             ):
                 self._killed.discard(node)
-                self._add_event(f"{status.name} is back")
+                self._add_event(StatusEvent(f"{status.name} is back"))
 
     def _check_refusals(self) -> None:
         """Send one write to each board without a majority, and report its answer."""

@@ -40,11 +40,12 @@ def connect(arguments: "Namespace") -> "Iterator[Client]":
         try:
             yield client
         except Unavailable as error:
-            if cluster.complete or not str(error).startswith(("no answer", "no connection")):
+            if cluster.complete or error.missing != "connection":
                 raise
             from raftpi.cli.wrong_port import explain
 
-            raise Unavailable(explain(str(error), cluster.endpoints)) from error
+            text = explain(str(error), cluster.endpoints)
+            raise Unavailable(text, missing=error.missing) from error
 
 
 def open_client(endpoints: Sequence[str], timeout_s: float, key: str = "") -> "Client":

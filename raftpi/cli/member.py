@@ -11,6 +11,7 @@ from raftpi.cli.connection import TIMEOUT_S, connect
 from raftpi.cli.output import columns, print_json, print_line
 from raftpi.client.known_nodes import match_name
 from raftpi.errors import Refused, Timeout
+from raftpi.formats.fixed_texts import NOT_ANNOUNCED
 from raftpi.health.leader import newest_leader
 from raftpi.system import clock
 
@@ -52,8 +53,6 @@ class _Deadline:
 POLL_S = 0.05
 # How long to wait until a new member has received all data.
 CHANGE_TIMEOUT_S = 30.0
-# In the leader's refusal, if the new node has not announced itself yet. It does so every second.
-NOT_ANNOUNCED = "was heard of"
 HEAD = ("id", "name", "standing", "replica", "heard")
 
 

@@ -70,8 +70,7 @@ def recover(arguments: "Namespace") -> int:
             return DamagedData.exit_code
         for line in _table(survey):
             print_line(line)
-        is_denied = any("Permission denied" in problem for problem in survey.problems.values())
-        hint = ": use sudo" if is_denied else ""
+        hint = ": use sudo" if survey.is_denied else ""
         raise DamagedData(f"no directory has data that can be read{hint}")
     if arguments.new_cluster or not arguments.json:
         accept_failed_entry(arguments, survey.best)

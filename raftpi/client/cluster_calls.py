@@ -338,7 +338,9 @@ def _ask(
             if reply is None:
                 reason = caller.reasons.get(endpoint)
                 why = f": {reason}" if reason else ""
-                raise Unavailable(f"no connection to {name} at {endpoint}{why}")
+                raise Unavailable(
+                    f"no connection to {name} at {endpoint}{why}", missing="connection"
+                )
             if reply.request_id != request.request_id:
                 continue
             if isinstance(reply, client_protocol.RejectedReply):
@@ -371,7 +373,7 @@ def _learn_members(caller: Caller, until_us: int) -> Steps[None]:
                 caller.nodes.learn(endpoint, reply)
                 return
             awaited.discard(endpoint)
-    raise Unavailable(no_reply_problem(caller.nodes.endpoints(), (), caller.reasons))
+    raise no_reply_problem(caller.nodes.endpoints(), (), caller.reasons)
 
 
 def _status_in(answer: SuccessReply) -> NodeStatus | None:

@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
-from raftpi.errors import UsageError
+from raftpi.errors import Unavailable, UsageError
+from raftpi.formats import fixed_texts
 from raftpi.formats.endpoint import connect_endpoint
 from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Reply, SuccessReply
 
@@ -147,13 +148,12 @@ def _parse(text: str) -> str:
 
 
 _EXPLANATIONS = {
-    "founding": "the cluster is not created yet: not all members are connected",
-    "lost memory": "the data directory of the node is empty: it must be added again",
-    "handing over": "leadership is being handed over",
-    "overloaded": "the leader is overloaded",
+    fixed_texts.FOUNDING: "the cluster is not created yet: not all members are connected",
+    fixed_texts.LOST_MEMORY: "the data directory of the node is empty: it must be added again",
+    fixed_texts.HANDING_OVER: "leadership is being handed over",
+    fixed_texts.OVERLOADED: "the leader is overloaded",
 }
-# The reply goes on with the name of the node: "disk full on pi2".
-_DISK_FULL = "disk full"
+_REASON_OF_CONDITION = {"founding": fixed_texts.FOUNDING, "lost_memory": fixed_texts.LOST_MEMORY}
 _ELECTION = "no leader (an election is running)"
 
 
@@ -172,7 +172,7 @@ def last_reply_of(reply: DiscoverReply | NotLeaderReply) -> LastReply:
     if isinstance(reply, NotLeaderReply):
         reason = reply.reason
     else:
-        reason = {"founding": "founding", "lost_memory": "lost memory"}.get(reply.condition, "")
+        reason = _REASON_OF_CONDITION.get(reply.condition, "")
     return LastReply(
         alive_count=reply.alive_count,
         voter_count=reply.voter_count,
@@ -181,31 +181,30 @@ def last_reply_of(reply: DiscoverReply | NotLeaderReply) -> LastReply:
     )
 
 
-def cluster_problem(replies: Collection[LastReply]) -> str:
-    """Return why no node does what was asked, from their replies; "" if there are none."""
-    if not replies:
-        return ""
+def cluster_problem(replies: Collection[LastReply]) -> Unavailable:
+    """Return why no node does what was asked, from their replies. There must be at least one."""
     best = max(replies, key=lambda reply: reply.alive_count)
     reasons = {reply.reason for reply in replies}
     if best.voter_count and best.alive_count * 2 <= best.voter_count:
-        return f"no quorum (only {best.alive_count}/{best.voter_count} alive)"
+        text = f"no quorum (only {best.alive_count}/{best.voter_count} alive)"
+        return Unavailable(text, missing="quorum")
     # A single node without a quorum may be cut off, while the others have one.
-    if reasons == {"no quorum"}:
-        return "no quorum: too few nodes are connected"
+    if reasons == {fixed_texts.NO_QUORUM}:
+        return Unavailable("no quorum: too few nodes are connected", missing="quorum")
     for reason in sorted(reasons):
-        if reason.startswith(_DISK_FULL):
-            return f"{reason}: free disk space there, or wait for another leader"
-    for reason in ("overloaded", "handing over", "founding"):
+        if reason.startswith(fixed_texts.DISK_FULL):
+            return Unavailable(f"{reason}: free disk space there, or wait for another leader")
+    for reason in (fixed_texts.OVERLOADED, fixed_texts.HANDING_OVER, fixed_texts.FOUNDING):
         if reason in reasons:
-            return _EXPLANATIONS[reason]
-    if reasons == {"lost memory"}:
-        return _EXPLANATIONS["lost memory"]
-    return _ELECTION
+            return Unavailable(_EXPLANATIONS[reason])
+    if reasons == {fixed_texts.LOST_MEMORY}:
+        return Unavailable(_EXPLANATIONS[fixed_texts.LOST_MEMORY])
+    return Unavailable(_ELECTION)
 
 
 def no_reply_problem(
     endpoints: Sequence[str], foreign: Collection[str], reasons: Mapping[str, str]
-) -> str:
+) -> Unavailable:
     """Return why no node answers at all.
 
     `foreign` are endpoints where something other than raftpi answers, and `reasons` say for each
@@ -223,4 +222,4 @@ def no_reply_problem(
             else f"no answer from any of {', '.join(silent)}"
         )
     parts += [f"the program at {endpoint} is not raftpi" for endpoint in sorted(foreign)]
-    return "; ".join(parts)
+    return Unavailable("; ".join(parts), missing="connection" if explained or silent else "")

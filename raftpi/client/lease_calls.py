@@ -38,6 +38,7 @@ from raftpi.errors import (
     Unavailable,
     UsageError,
 )
+from raftpi.formats.fixed_texts import NOT_UNDERSTOOD
 from raftpi.kv.validation import NO_LEASE_ZERO, lacks_lease
 from raftpi.transport.client_protocol import (
     DiscoverReply,
@@ -58,9 +59,6 @@ REUSE_PERCENT = 50
 # A transaction that deletes keys one by one has at most this many bytes of keys.
 DELETED_BYTES = 64 * 1024
 CLIENT_CLOSED = "the client is closed"
-# What a leader that knows only feature level 1 answers to the commands here. It looks at their
-# first fields before it looks at their code.
-_NOT_UNDERSTOOD = ("unknown command code", "malformed command")
 
 
 # --- commands ---------------------------------------------------------------------------------
@@ -84,7 +82,7 @@ def run_command(
             caller, command, timeout_us, on_pending, may_repeat=may_repeat
         )
     except Refused as error:
-        if not any(text in str(error) for text in _NOT_UNDERSTOOD):
+        if not any(text in str(error) for text in NOT_UNDERSTOOD):
             raise
         raise Refused(
             "locks, leases and transactions need feature level 2. "

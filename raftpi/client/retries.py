@@ -417,7 +417,7 @@ class RetryingCall:
             return ""
         if attempt is not None:
             return f"no answer yet from {attempt.endpoint}"
-        return self._reason_unavailable() if self._last_replies else ""
+        return str(self._unavailable()) if self._last_replies else ""
 
     # --- what has happened ------------------------------------------------------------------
 
@@ -508,11 +508,11 @@ class RetryingCall:
                     f"no answer {when} from {waiting[-1].endpoint} (a read, so nothing changed)"
                 )
             else:
-                self.failure = Unavailable(why or self._reason_unavailable())
+                self.failure = Unavailable(why) if why else self._unavailable()
         elif waiting or self._may_have_run:
             self.failure = Timeout(f"outcome unknown: it was sent, and no answer came {when}")
         else:
-            self.failure = Unavailable(why or self._reason_unavailable())
+            self.failure = Unavailable(why) if why else self._unavailable()
 
     # --- the request to the leader ----------------------------------------------------------
 
@@ -663,7 +663,7 @@ class RetryingCall:
             for request in self._pending.values()
         )
 
-    def _reason_unavailable(self) -> str:
+    def _unavailable(self) -> Unavailable:
         if not self._last_replies:
             return no_reply_problem(
                 self._nodes.endpoints(), self._foreign, self._connection_problems
@@ -672,7 +672,6 @@ class RetryingCall:
             endpoint = self._nodes.endpoint_of(reply.leader)
             if endpoint in self._failed_counts:
                 problem = self._connection_problems.get(endpoint, "")
-                return f"no connection to the leader (node {reply.leader}) at {endpoint}" + (
-                    f": {problem}" if problem else ""
-                )
+                text = f"no connection to the leader (node {reply.leader}) at {endpoint}"
+                return Unavailable(f"{text}: {problem}" if problem else text, missing="connection")
         return cluster_problem(self._last_replies.values())

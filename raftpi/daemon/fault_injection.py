@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Protocol
 
+from raftpi.formats import fixed_texts
 from raftpi.node import PeerMessage
 from raftpi.node.interfaces import CheckFreeSpace
 from raftpi.transport.client_protocol import FaultRequest
@@ -121,9 +122,9 @@ def _described(request: FaultRequest, names: Mapping[int, str]) -> str:
     parts = [
         f"{what} {', '.join(names.get(one, str(one)) for one in sorted(node_ids))}"
         for what, node_ids in (
-            ("cut off from", blocked_in & blocked_out),
-            ("hears nothing of", blocked_in - blocked_out),
-            ("says nothing to", blocked_out - blocked_in),
+            (fixed_texts.BLOCKED_BOTH_WAYS, blocked_in & blocked_out),
+            (fixed_texts.BLOCKED_IN, blocked_in - blocked_out),
+            (fixed_texts.BLOCKED_OUT, blocked_out - blocked_in),
         )
         if node_ids
     ]

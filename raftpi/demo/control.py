@@ -11,6 +11,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 
 from raftpi.chaos import DrillPlan, Drills, DrillState, parse_boards
+from raftpi.chaos.result import StatusEvent
 from raftpi.client import Client
 from raftpi.client.text_commands import ListKeys, TextCommand
 from raftpi.command import Get, Item, Written
@@ -345,8 +346,7 @@ class Actions:
         try:
             while True:
                 for text in state.said[logged_count:]:
-                    # The monitor logs these two itself.
-                    if " leads term " not in text and not text.endswith(" is back"):
+                    if not isinstance(text, StatusEvent):  # the monitor logs those itself
                         self._monitor.log(text)
                 logged_count = len(state.said)
                 if state.phase in ("done", "ended") or self._is_ending():

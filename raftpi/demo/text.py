@@ -171,7 +171,7 @@ def failure_text(error: RaftpiError, reason: str) -> str:
         return f"? Unknown: {text}" + (f" ({reason})" if reason else "")
     if isinstance(error, Unavailable):
         # What the nodes answered to the client is more exact than their later statuses.
-        return f"✗ Failed: {error if 'no quorum' in str(error) or not reason else reason}"
+        return f"✗ Failed: {error if error.missing == 'quorum' or not reason else reason}"
     if isinstance(error, Refused):
         return f"✗ Failed: {error}"
     return f"? Unknown: {error}"

@@ -37,13 +37,15 @@ class ConnectResult:
     """The result of connecting to an endpoint.
 
     `address` is the IP address of its host name. `round_trips_us` are the durations of the
-    successful connections. `error` is the reason if there are none, else "".
+    successful connections. `error` is the reason if there are none, else "". `is_refused`: the host
+    answers, but nothing listens on the port.
     """
 
     endpoint: str
     address: str = ""
     round_trips_us: tuple[int, ...] = ()
     error: str = ""
+    is_refused: bool = False
 
 
 def reach_all(
@@ -67,6 +69,7 @@ class _Probe:
     address: str = ""
     error: str = ""
     times_us: list[int] = field(default_factory=list)
+    is_refused: bool = False
     is_done: bool = False
 
     def run(self) -> None:
@@ -84,6 +87,7 @@ class _Probe:
                 break
             except OSError as error:
                 self.error = _reason(error, parts.host)
+                self.is_refused = error.errno == errno.ECONNREFUSED
         self.is_done = True
 
     def _measure(self, family: int, where: Any) -> None:
@@ -105,6 +109,7 @@ class _Probe:
             address=self.address,
             round_trips_us=tuple(self.times_us),
             error="" if self.times_us else error,
+            is_refused=self.is_refused and self.is_done and not self.times_us,
         )
 
 
@@ -163,9 +168,9 @@ def _judge_member(member: MemberAddress, reached: dict[str, ConnectResult]) -> C
     text = "; ".join(
         f"{purpose} address {reach.endpoint}: {reach.error}" for purpose, reach in failed
     )
-    if all("refused" in reach.error for _, reach in failed):
+    if all(reach.is_refused for _, reach in failed):
         remedy = f"the board runs, but not raftpi: run `systemctl status raftpi` on {member.name}"
-    elif any("name" in reach.error for _, reach in failed):
+    elif any(not reach.address for _, reach in failed):
         remedy = "make the name known to this board, or use the IP address in raftpi.toml"
     else:
         remedy = f"check power, cable, address and firewall of {member.name}"

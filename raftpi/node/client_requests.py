@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from itertools import groupby
 
 from raftpi.coordination import is_extended
+from raftpi.formats import fixed_texts
 from raftpi.node.data_limit import MemberLimits, PendingGrowth, RefusedCommands
 from raftpi.node.disk_jobs import DiskSpaceMonitor
 from raftpi.node.events import megabytes
@@ -89,24 +90,24 @@ def rejection_reason(
     """
     configuration = raft.configuration
     if configuration is None:
-        return "founding"
+        return fixed_texts.FOUNDING
     silence_us = raft.quorum_silence_us(now_us)
     may_wait = may_wait and waits_for_leader(raft, now_us)
     if raft.role is not Role.LEADER and not may_wait:
         if raft.leader_id != 0:
-            return "not leader"
+            return fixed_texts.NOT_LEADER
         if silence_us > 2 * configuration.timing.election_max_us:
-            return "no quorum"
-        return "election"
+            return fixed_texts.NO_QUORUM
+        return fixed_texts.ELECTION
     is_cut_off = raft.role is Role.LEADER and silence_us > configuration.timing.election_min_us
     if is_cut_off or not is_quorum_alive:
-        return "no quorum"
+        return fixed_texts.NO_QUORUM
     if raft.is_transferring_leadership and not may_wait:
-        return "handing over"
+        return fixed_texts.HANDING_OVER
     if applied_index == 0:
-        return "election"
+        return fixed_texts.ELECTION
     if waiting_count >= WAITING_LIMIT_COUNT or waiting_bytes >= WAITING_LIMIT_BYTES:
-        return "overloaded"
+        return fixed_texts.OVERLOADED
     return ""
 
 
@@ -472,7 +473,7 @@ class ClientRequests:
             self._outcomes.append(OutcomeUnknown(request=request, leader=leader))
         for request, command in self.held.take_lost_reads(read_id):
             self._held_bytes -= len(command)
-            self.reject_for_now(request, "election", self._raft.state.now_us)
+            self.reject_for_now(request, fixed_texts.ELECTION, self._raft.state.now_us)
 
     # --- the limit on the data ------------------------------------------------------------------
 
@@ -522,7 +523,7 @@ class ClientRequests:
                 growth_bytes = machine.growth_bytes(command)
                 next_bytes = machine.size_bytes + growth_bytes
                 if not self.is_active_leader():
-                    self.reject_for_now(request, "election", self._raft.state.now_us)
+                    self.reject_for_now(request, fixed_texts.ELECTION, self._raft.state.now_us)
                 elif growth_bytes <= 0 or next_bytes <= limit_bytes or command in in_log:
                     self._proposals.append((request, command))
                     self._proposed_bytes += len(command)
@@ -530,7 +531,7 @@ class ClientRequests:
                         self.has_accepted_held = True
                 else:
                     reason = (
-                        f"the data would exceed the memory limit of {name} "
+                        f"{fixed_texts.DATA_LIMIT} of {name} "
                         f"({megabytes(limit_bytes)}): delete keys, or set store.limit_bytes there"
                     )
                     self._outcomes.append(RequestRejected(request=request, reason=reason))
@@ -572,7 +573,7 @@ class ClientRequests:
         """Return True if the request is rejected for now, and add the outcome that says why."""
         configuration = self._raft.configuration
         if self.has_lost_memory:
-            reason = "lost memory"
+            reason = fixed_texts.LOST_MEMORY
         else:
             reason = rejection_reason(
                 self._raft,
@@ -586,7 +587,8 @@ class ClientRequests:
             )
         if not reason and is_command and self._is_disk_full():
             member = configuration.member(self._raft.state.replica_id) if configuration else None
-            reason = f"disk full on {member.name if member is not None else self._node_id}"
+            name = member.name if member is not None else self._node_id
+            reason = f"{fixed_texts.DISK_FULL} on {name}"
         if not reason:
             if self._raft.role is Role.LEADER:
                 # Every later message from a follower can only extend this time.
@@ -604,7 +606,7 @@ class ClientRequests:
         """Return True if the request is rejected for now, because this node has no data yet."""
         if self._raft.configuration is not None:
             return False
-        reason = "lost memory" if self.has_lost_memory else "founding"
+        reason = fixed_texts.LOST_MEMORY if self.has_lost_memory else fixed_texts.FOUNDING
         self.reject_for_now(request, reason, now_us)
         return True
 

@@ -39,6 +39,7 @@ from raftpi.raft.ready import Role
 FOUNDING_US = 30_000_000
 # A member that runs this release has reported its level so soon after it has connected.
 OUTDATED_US = 10_000_000
+_FINISH = "run `raftpi upgrade finish`"
 # How long a request to raise the level waits for reports of members that have just connected.
 REPORT_WAIT_US = 1_000_000
 
@@ -176,7 +177,7 @@ class FeatureLevels:
     def refusal(self, now_us: int) -> str:
         """Return why locks, leases and transactions are rejected, and what to do."""
         obstacle = self.obstacle(COORDINATION_LEVEL, now_us)
-        mark = ":" if obstacle.startswith("run ") else "."
+        mark = ":" if obstacle == _FINISH else "."
         need = f"locks, leases and transactions need feature level {COORDINATION_LEVEL}"
         return f"{need}{mark} {obstacle}"
 
@@ -199,8 +200,7 @@ class FeatureLevels:
         if silent:
             are, them = ("is", "it") if len(silent) == 1 else ("are", "them")
             steps.append(f"{' and '.join(silent)} {are} offline: start {them} with this release")
-        finish = "run `raftpi upgrade finish`"
-        return f"{'; '.join(steps)}, then {finish}" if steps else finish
+        return f"{'; '.join(steps)}, then {_FINISH}" if steps else _FINISH
 
     def _level_of(self, replica_id: int) -> int:
         if replica_id == self._driver.raft.state.replica_id:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from raftpi.coordination import FIRST_LEVEL
+from raftpi.formats.fixed_texts import NOT_ANNOUNCED
 from raftpi.node import events
 from raftpi.node.events import NodeEvent
 from raftpi.node.interfaces import PeerMessage
@@ -302,7 +303,7 @@ class JoiningNodes:
         hello = self._fresh.get(node_id)
         if hello is None or configuration.member(hello.sender) is not None:
             return (), (
-                f"no new node with the id {node_id} was heard of: start its daemon with an "
+                f"no new node with the id {node_id} {NOT_ANNOUNCED}: start its daemon with an "
                 "empty data directory, and list this cluster's nodes in its configuration"
             )
         if self._is_too_old(hello):

@@ -11,6 +11,7 @@ from operator import attrgetter
 
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
 from raftpi.errors import NewerVersion
+from raftpi.formats import fixed_texts
 from raftpi.node import events
 from raftpi.node.client_requests import ClientRequests, ReplicationLag, extended_commands
 from raftpi.node.data_limit import MemberLimits
@@ -308,7 +309,7 @@ class Node:
         The answer is a `QueryAnswered` whose index is the revision up to which it is complete.
         """
         if self.watches.is_full:
-            self._requests.reject_for_now(request, "overloaded", now_us)
+            self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
         elif not self._requests.reject_without_data(request, now_us):
             self.watches.add(request, watch, wait_us, now_us)
 
@@ -318,7 +319,7 @@ class Node:
         The answer is a `QueryAnswered` whose index is the revision of the state.
         """
         if self.watches.is_full:
-            self._requests.reject_for_now(request, "overloaded", now_us)
+            self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
         elif not self._requests.reject_without_data(request, now_us):
             self.watches.read(request, read, now_us)
 
@@ -596,9 +597,9 @@ class Node:
                 continue
             if state.log.term_at(self.applied_index) != state.current_term:
                 # An entry that raises the level may not be applied yet.
-                self._requests.reject_for_now(request, "election", now_us)
+                self._requests.reject_for_now(request, fixed_texts.ELECTION, now_us)
             elif self.levels.is_founding(now_us):
-                self._requests.reject_for_now(request, "founding", now_us)
+                self._requests.reject_for_now(request, fixed_texts.FOUNDING, now_us)
             else:
                 reason = self.levels.refusal(now_us)
                 self._requests.add_outcome(RequestRejected(request=request, reason=reason))

@@ -18,6 +18,7 @@ from dataclasses import replace
 from heapq import heapify, heappop, heappush
 
 from raftpi.coordination import StateRead, Watch, Watched, pack_watched
+from raftpi.formats import fixed_texts
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.node.interfaces import QueryAnswered, RequestOutcome, StateMachine
 from raftpi.node.rounds import ConfirmedRounds
@@ -284,7 +285,7 @@ class Watches:
                 size_bytes += len(body)
                 self._add_outcome(QueryAnswered(request, page.revision, body))
             elif now_us >= until_us:
-                self._reject_for_now(request, "not leader", now_us)
+                self._reject_for_now(request, fixed_texts.NOT_LEADER, now_us)
             else:
                 self._reads.append((request, read, until_us))
                 self._reads_due_us = min(self._reads_due_us, until_us)

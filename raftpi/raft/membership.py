@@ -14,6 +14,13 @@ from raftpi.raft.configuration import Configuration, Member
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 
+# Parts of refusals after which `raftpi rejoin` tries again. The protocol has no code for them, so
+# released programs compare the words. Never reword them.
+HANDED_OVER = "handed over"
+NOT_COMMITTED = "has not committed"
+ANOTHER_CHANGE = "another change"
+LISTED_TWICE = "in the list twice"
+
 
 def begin(state: ReplicaState, members: Sequence[Member]) -> str:
     """Start to change the members to `members`. Return the reason if that is not possible, else "".
@@ -27,13 +34,13 @@ def begin(state: ReplicaState, members: Sequence[Member]) -> str:
     if state.role is not Role.LEADER:
         return "this node is not the leader"
     if state.leadership.transfer_target != 0:
-        return "leadership is being handed over"
+        return f"leadership is being {HANDED_OVER}"
     if not health.has_space(state):
         return "the disk of the leader is full"
     if state.log.term_at(state.commit_index) != state.current_term:
-        return "this leader has not committed anything yet: try again in a moment"
+        return f"this leader {NOT_COMMITTED} anything yet: try again in a moment"
     if is_under_way(state):
-        return "another change of the membership is under way"
+        return f"{ANOTHER_CHANGE} of the membership is under way"
     fault = _problem_with(members)
     if fault:
         return fault
@@ -184,7 +191,7 @@ def _problem_with(members: Sequence[Member]) -> str:
     voter_count = 0
     for member in members:
         if member.replica_id in seen:
-            return f"{member.name} is in the list twice"
+            return f"{member.name} is {LISTED_TWICE}"
         seen.append(member.replica_id)
         voter_count += 1 if member.voter else 0
     if voter_count == 0:

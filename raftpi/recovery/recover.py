@@ -20,12 +20,16 @@ from raftpi.storage.disk import Disk
 
 @dataclass(slots=True)
 class Survey:
-    """What the directories hold, and the state machine of the best one."""
+    """What the directories hold, and the state machine of the best one.
+
+    `is_denied`: one of the problems is that this user may not read a directory.
+    """
 
     held: list[HeldState]
     problems: dict[str, str]
     best: HeldState | None = None
     machine: KeyValueMachine | None = None
+    is_denied: bool = False
 
 
 def survey_directories(
@@ -38,6 +42,7 @@ def survey_directories(
             held, machine = read(path)
         except RaftpiError as error:
             survey.problems[path] = str(error)
+            survey.is_denied |= isinstance(error.__cause__, PermissionError)
             continue
         survey.held.append(held)
         if held.configuration is not None and (

@@ -11,21 +11,17 @@ from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Refused, Unavailable
+from raftpi.formats.fixed_texts import NOT_ANNOUNCED
 from raftpi.fsck.repair import DirectoryState
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.several_clusters import NodeInCluster, clusters_of
+from raftpi.raft.membership import ANOTHER_CHANGE, HANDED_OVER, LISTED_TWICE, NOT_COMMITTED
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
 
-# In a leader's refusal if it may accept the same change a moment later. Leaders that know only
-# feature level 1 say "in the list twice" until the node has introduced its new directory.
-TEMPORARY_REFUSALS = (
-    "was heard of",
-    "another change",
-    "has not committed",
-    "handed over",
-    "in the list twice",
-)
+# In a leader's refusal if it may accept the same change a moment later. 0.1.0 with feature level 1
+# says `LISTED_TWICE` until the node with its new directory has introduced itself.
+TEMPORARY_REFUSALS = (NOT_ANNOUNCED, ANOTHER_CHANGE, NOT_COMMITTED, HANDED_OVER, LISTED_TWICE)
 
 
 # --- setting the directory aside ------------------------------------------------------------

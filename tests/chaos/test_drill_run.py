@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from raftpi.chaos.plan import DrillPlan
+from raftpi.chaos.result import StatusEvent
 from raftpi.chaos.runner import DrillRun
 from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.status_changes import LatestStatuses
@@ -94,6 +95,7 @@ async def test_the_restart_of_a_killed_board_is_reported() -> None:
     await stage.after(0.1)
     await stage.after(0.1)
     assert stage.said() == ("pi3 is killed", "pi3 is back")
+    assert [isinstance(text, StatusEvent) for text in stage.said()] == [False, True]
 
 
 @instantly

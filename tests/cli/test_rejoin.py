@@ -14,7 +14,12 @@ from raftpi.cli import rejoin as command
 from raftpi.cli.target import as_owner
 from raftpi.errors import Refused, UsageError
 from raftpi.fsck.repair import DirectoryState
-from raftpi.recovery.rejoin import unknown_cluster_warning, why_left_running, why_not_without
+from raftpi.recovery.rejoin import (
+    TEMPORARY_REFUSALS,
+    unknown_cluster_warning,
+    why_left_running,
+    why_not_without,
+)
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus, PeerStatus
 from raftpi.transport.keys import (
@@ -169,17 +174,13 @@ def test_a_damaged_directory_is_set_aside_and_the_node_rejoins(
 ) -> None:
     damaged(tmp_path)
     came_back(cluster)
-    cluster.refusals = [
-        "no new node with the id 1 was heard of: start its daemon",
-        "another change of the membership is under way",
-        "pi1 is in the list twice",
-    ]
+    cluster.refusals = [f"no change: {words} here" for words in TEMPORARY_REFUSALS]
     code, out, err = run("rejoin", "--config", str(config(tmp_path)))
     assert code == 0, err
     assert "pi1 has a vote again, as replica 000000000000022b" in out
     assert "the node cannot start with this directory" in err
     assert f"saved in {tmp_path}/data/set-aside-1" in err
-    assert cluster.asked == [("replace", 1)] * 4
+    assert cluster.asked == [("replace", 1)] * (len(TEMPORARY_REFUSALS) + 1)
     assert (tmp_path / "data" / "set-aside-1" / "log" / "0000000000000001.wal").exists()
 
 

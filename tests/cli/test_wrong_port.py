@@ -65,9 +65,9 @@ def test_a_silent_name_server_is_not_waited_for(monkeypatch: pytest.MonkeyPatch)
 @pytest.mark.parametrize(
     ("error", "is_examined"),
     [
-        (Unavailable("no answer from tcp://h:1"), True),
-        (Unavailable("no connection to tcp://h:1: it requires a key"), True),
-        (Unavailable("no quorum (only 1/3 alive)"), False),
+        (Unavailable("no answer from tcp://h:1", missing="connection"), True),
+        (Unavailable("no connection to tcp://h:1: it requires a key", missing="connection"), True),
+        (Unavailable("no quorum (only 1/3 alive)", missing="quorum"), False),
         (Refused("no answer"), False),
     ],
 )

@@ -34,6 +34,7 @@ def test_a_write_without_any_answer_is_unavailable() -> None:
     harness.pass_us(TIMEOUT_US)
     assert isinstance(harness.failure(), Unavailable)
     assert all(at(i) in str(harness.failure()) for i in (1, 2, 3))
+    assert harness.failure().missing == "connection"
 
 
 def test_a_write_that_was_only_redirected_is_unavailable_with_the_reason() -> None:
@@ -44,6 +45,7 @@ def test_a_write_that_was_only_redirected_is_unavailable_with_the_reason() -> No
     harness.pass_us(TIMEOUT_US)
     assert isinstance(harness.failure(), Unavailable)
     assert str(harness.failure()) == "no quorum (only 1/3 alive)"
+    assert harness.failure().missing == "quorum"
 
 
 def test_after_a_leader_with_a_full_disk_another_leader_is_sought() -> None:
@@ -54,6 +56,7 @@ def test_after_a_leader_with_a_full_disk_another_leader_is_sought() -> None:
     harness.pass_us(TIMEOUT_US)
     assert isinstance(harness.failure(), Unavailable)
     assert str(harness.failure()).startswith("disk full on pi1: free disk space")
+    assert harness.failure().missing == ""
 
 
 def test_a_write_reports_that_there_is_no_leader() -> None:
@@ -76,6 +79,7 @@ def test_an_unreachable_leader_is_named() -> None:
     harness.pass_us(TIMEOUT_US)
     assert isinstance(harness.failure(), Unavailable)
     assert "no connection to the leader (node 2)" in str(harness.failure())
+    assert harness.failure().missing == "connection"
     assert at(2) in str(harness.failure())
 
 

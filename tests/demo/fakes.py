@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from raftpi.chaos import DrillPlan, DrillResult, DrillState
+from raftpi.chaos.result import StatusEvent
 from raftpi.client.text_commands import TextCommand
 from raftpi.demo.control import Actions, DemoSession, NodeFaults
 from raftpi.demo.monitor import DemoMonitor
@@ -183,7 +184,12 @@ class FakeDrills:
             failed_count=0,
             unknown_count=0,
         )
-        said = ("pi3 is cut off", "pi2 leads term 5", "pi3 is back", "all is as it was")
+        said = (
+            "pi3 is cut off",
+            StatusEvent("pi2 leads term 5"),
+            StatusEvent("pi3 is back"),
+            "all is as it was",
+        )
         fault = replace(first, phase="fault", said=said[:2])
         self._states = [fault, replace(fault, phase="done", said=said, verdict=verdict)]
         return first

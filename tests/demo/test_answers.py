@@ -66,7 +66,7 @@ def test_control_characters_are_replaced() -> None:
         ),
         (Unavailable("no leader"), "", "✗ Failed: no leader"),
         (
-            Unavailable("no quorum (only 1/3 alive)"),
+            Unavailable("no quorum (only 1/3 alive)", missing="quorum"),
             "election in progress",
             "✗ Failed: no quorum (only 1/3 alive)",
         ),

@@ -245,7 +245,7 @@ def test_a_waiting_command_shows_the_reason_and_then_the_answer() -> None:
         await until(pilot, "⏳ Pending… (election in progress)")
         for node_id in (2, 3):
             demo.feeds.cut.add(node_id)
-        demo.store.outcome = Unavailable("no quorum (only 1/3 alive)")
+        demo.store.outcome = Unavailable("no quorum (only 1/3 alive)", missing="quorum")
         await until(pilot, "⏳ Pending… (no quorum (only 1/3 alive))")
         demo.store.go.set()
         await until(pilot, "✗ Failed: no quorum (only 1/3 alive)")

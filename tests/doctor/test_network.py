@@ -57,6 +57,7 @@ def test_a_closed_port_is_reported(listener: int) -> None:
     dead, alive = f"tcp://127.0.0.1:{free_port()}", f"tcp://127.0.0.1:{listener}"
     found = reach_all([dead, alive])
     assert found[dead].error == "connection refused"
+    assert found[dead].is_refused
     assert found[alive].error == ""
 
 
@@ -136,8 +137,9 @@ def member_result(tmp_path: Path, errors: dict[str, str]) -> CheckResult:
     reached = {
         endpoint: ConnectResult(
             endpoint=endpoint,
-            address="127.0.0.1",
             error=(error := errors.get(endpoint[-4:], "")),
+            address="" if error == "unknown host name pi2" else "127.0.0.1",
+            is_refused=error == "connection refused",
             round_trips_us=() if error else (400, 1500),
         )
         for endpoint in endpoints_to_reach(config)

@@ -33,6 +33,7 @@ from raftpi.coordination import (
     Watched,
 )
 from raftpi.errors import LockTaken, RaftpiError, Refused, Timeout, Unavailable
+from raftpi.formats.fixed_texts import DATA_LIMIT
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.coordination_checks import CoordinationChecks
 from raftpi.verification.sim.trace import Trace
@@ -41,7 +42,6 @@ from raftpi.verification.sim.virtual_time import EventScheduler, SeededRandom, V
 
 KEY_PREFIX = b"key"
 # The only reason for which the cluster may refuse what these programs ask.
-DATA_LIMIT = "the data would exceed the memory limit"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -84,8 +84,13 @@ function messageKind(from, to, isNewLeader) {
   return to.role === 'leader' ? 'reply' : '';
 }
 
+// The words in a node's `mischief`, as in formats/fixed_texts.py.
+const BLOCKED_BOTH_WAYS = 'cut off from';
+const BLOCKED_IN = 'hears nothing of';
+const BLOCKED_OUT = 'says nothing to';
+
 /** Whether a drill has `node` drop messages from or to `other`. The node's own description names the others. */
-const dropsMessages = (node, words, other) => RegExp(`(cut off from|${words})[^;]* ${other.name}(,|;|$)`).test(node.mischief);
+const dropsMessages = (node, words, other) => RegExp(`(${BLOCKED_BOTH_WAYS}|${words})[^;]* ${other.name}(,|;|$)`).test(node.mischief);
 
 /** Return one connection for each direction, with its `state` (open, silent, cut, offline) and the `message` to draw. */
 function connections(nodes, isNewLeader) {
@@ -97,7 +102,7 @@ function connections(nodes, isNewLeader) {
       const message = messageKind(from, to, isNewLeader);
       let connectionState = received?.lately ? 'open' : 'silent';
       if (!from.online || !to.online) connectionState = 'offline';
-      else if (dropsMessages(from, 'says nothing to', to) || dropsMessages(to, 'hears nothing of', from)) connectionState = 'cut';
+      else if (dropsMessages(from, BLOCKED_OUT, to) || dropsMessages(to, BLOCKED_IN, from)) connectionState = 'cut';
       else if (message && connectionState === 'silent' && (received?.ms_ago ?? Infinity) > SILENCE_MS) connectionState = 'cut';
       found.push({ from, to, state: connectionState, message: { open: message, cut: 'cut' }[connectionState] });
     }

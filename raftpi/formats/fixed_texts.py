@@ -1,0 +1,28 @@
+"""Texts that nodes send and that other programs decide by. Never reword them.
+
+The protocol has no code for these, so released clients and tools compare the words. Those that the
+algorithm writes are in `raft/membership.py`. All other messages are only for people.
+"""
+
+# The `reason` of a `NotLeaderReply`: why a node rejects a request for now.
+NOT_LEADER = "not leader"
+ELECTION = "election"
+NO_QUORUM = "no quorum"
+HANDING_OVER = "handing over"
+OVERLOADED = "overloaded"
+FOUNDING = "founding"
+LOST_MEMORY = "lost memory"
+DISK_FULL = "disk full"  # the start of "disk full on pi2"
+
+# Parts of the `reason` of a `RejectedReply`.
+NOT_ANNOUNCED = "was heard of"  # a new node has not announced itself yet; it does so every second
+DATA_LIMIT = "the data would exceed the memory limit"
+# What 0.1.0 with feature level 1 answers to a later command. It looks at the first fields before it
+# looks at the code.
+NOT_UNDERSTOOD = ("unknown command code", "malformed command")
+
+# In the `mischief` of a status, before names of nodes. `web/static/cluster.js` draws cut links by
+# them.
+BLOCKED_BOTH_WAYS = "cut off from"
+BLOCKED_IN = "hears nothing of"
+BLOCKED_OUT = "says nothing to"
