@@ -17,7 +17,7 @@
     marker: "# {mark} raftpi's lamp"
     state: absent
   register: raftpi_boot_file
-  failed_when: raftpi_boot_file is failed and 'does not exist' not in raftpi_boot_file.msg
+  failed_when: raftpi_boot_file is failed and raftpi_boot_file.rc | default(0) != 257 # 257: there is no such file
 
 - name: Delete the program, its settings and its keys
   ansible.builtin.file:
