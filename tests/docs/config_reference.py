@@ -63,7 +63,8 @@ INTRODUCTION = f"""\
 
 Each board has a configuration file, `/etc/raftpi/raftpi.toml`. The Ansible playbook writes it \
 from the inventory; [without Ansible](../HARDWARE_SETUP.md#install-by-hand) you write it yourself. \
-Only `id` in `[node]` and the `[[member]]` tables are required. All other settings have defaults.
+Only `id` in `[node]` and the `[[member]]` tables are required. \
+Numbers are whole numbers; paths and other texts stand in quotes.
 
 Check a file before you use it. The command lists all mistakes with their lines:
 
@@ -84,8 +85,8 @@ raftpi`, on every board. Nothing is interrupted |
 board after the other |
 | `[lamp]`, `[web]` | `sudo systemctl restart raftpi-led` or `raftpi-web` |
 
-A reload names in the journal what needs a restart. If the file has a mistake, a reload changes \
-nothing, and the journal names the mistake. A board whose `[[member]]` is gone stays connected \
+A reload names in the journal what needs a restart, or a mistake in the file. After a mistake it \
+changes nothing. A board whose `[[member]]` is gone stays connected \
 until it is [removed from the cluster](OPERATIONS.md#boards), because it still has a vote.
 
 ## Example
@@ -96,11 +97,22 @@ A cluster of three boards with keys, a dashboard and a status LED:
 {EXAMPLE}```
 """
 
+PATTERNS = next(key.allowed for key in describe_keys() if key.name == "follower")
+
+# What the page says once, and not in every row.
+SHORT_FORMS = {
+    PATTERNS: "a pattern",
+    "a whole number from ": "",
+    "one of ": "",
+    ", in quotes": "",
+    " in quotes": "",
+}
+
 # What the user must know about a whole section.
 SECTION_NOTES = {
     "[cluster]": "These values are stored when the cluster is created, and must then be the same "
     "on every board. Later changes in the file are ignored, with a warning in the journal.",
-    "[lamp]": "The status LED. [OPERATIONS.md](OPERATIONS.md#status-led) explains the patterns.",
+    "[lamp]": f"The [status LED](OPERATIONS.md#status-led). A pattern is {PATTERNS}.",
     "[[member]]": "One table for each board, the same in every file. To add or remove a board "
     "later, see [OPERATIONS.md](OPERATIONS.md#boards).\n\n"
     "The host in an address is an IP address or a host name. The nodes follow a name to its new "
@@ -128,7 +140,11 @@ def reference() -> str:
 
 def _row(key: KeyDescription) -> str:
     default = f"`{key.default}`" if key.default else "required"
-    return f"| `{key.name}` | {key.doc} | {key.allowed} | {default} |"
+    allowed = key.allowed
+    for long, short in SHORT_FORMS.items():
+        allowed = allowed.replace(long, short)
+    meaning = key.doc.removeprefix("LED pattern for: ")
+    return f"| `{key.name}` | {meaning} | {allowed} | {default} |"
 
 
 if __name__ == "__main__":
