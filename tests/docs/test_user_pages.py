@@ -122,7 +122,7 @@ def test_every_make_target_exists() -> None:
 
 
 def test_every_playbook_exists() -> None:
-    named = set(re.findall(r"\b[\w.]+\.yml\b", TEXT)) - READERS_FILES
+    named = set(re.findall(r"\b[\w.-]+\.yml\b", TEXT)) - READERS_FILES
     assert {"site.yml", "inventory.example.yml"} <= named
     known = {path.name for path in (ROOT / "ansible").rglob("*.yml")}
     assert named <= known, named - known
