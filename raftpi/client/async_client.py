@@ -3,33 +3,26 @@
 It needs no thread, and no ZeroMQ if it is given other connections, as in a browser.
 """
 
-import asyncio
 import builtins
-import inspect
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
-from contextlib import suppress
 from os import PathLike
-from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
-from weakref import WeakSet
+from typing import TYPE_CHECKING
 
 from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
 from raftpi.client.arguments import (
     duration_in_us,
     endpoints_and_key,
-    function_or_none,
     known_revision,
     node_ids,
     timeout_in_us,
     ttl_in_us,
     wait_in_us,
 )
-from raftpi.client.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
-from raftpi.client.caller import Caller, OnPending, Steps
+from raftpi.client.async_pool import AsyncPool
+from raftpi.client.caller import OnPending
 from raftpi.client.connection_events import AsyncConnections
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
-from raftpi.client.known_nodes import Address, LatestCluster
-from raftpi.client.lease_calls import RenewedLeases
-from raftpi.client.lock_holder import Workers
+from raftpi.client.known_nodes import Address
 from raftpi.client.locks import AsyncElection, AsyncLease, AsyncLock, LeaseView, lease_id
 from raftpi.client.watch_calls import WatchState
 from raftpi.client.watches import AsyncWatch
@@ -42,15 +35,12 @@ from raftpi.coordination import (
     TransactionCondition,
     TransactionOperation,
 )
-from raftpi.errors import LeaseLost, LockLost, UsageError
+from raftpi.errors import LeaseLost, LockLost
 from raftpi.status import EntryTimes, NodeStatus, Offline
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class AsyncClient:
@@ -80,21 +70,19 @@ class AsyncClient:
         `endpoints`, `timeout_s`, `key`: see `Client`.
         `connections`: what to use instead of ZeroMQ.
         """
-        self._endpoints, self.key = endpoints_and_key(endpoints, key)
+        addresses, client_key = endpoints_and_key(endpoints, key)
         self._timeout_us = timeout_in_us(timeout_s)
-        self._given_connections = connections
-        self._connections: SharedConnections | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._idle: list[AsyncCaller] = []
-        self._busy: set[AsyncCaller] = set()
-        self._is_closed = False
-        self._latest = LatestCluster()
-        self._leases = RenewedLeases()
-        self._lease_caller: BackgroundCaller | None = None
-        self._new_watches: WeakSet[WatchState] = WeakSet()
-        self._watch_caller: BackgroundCaller | None = None
-        # The coroutines of `on_lost` that run. The event loop refers to them only weakly.
-        self._callbacks: set[asyncio.Future[object]] = set()
+        self._pool = AsyncPool(addresses, client_key, self._timeout_us, connections)
+        self._run = self._pool.run
+
+    @property
+    def key(self) -> "ClientKey | None":
+        """The key with which the client connects, or None."""
+        return self._pool.key
+
+    @key.setter
+    def key(self, key: "ClientKey | None") -> None:
+        self._pool.key = key
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -108,24 +96,7 @@ class AsyncClient:
         Calls that other tasks have under way end at once with Timeout or Unavailable. Its leases
         are ended, and so its locks are released. Closing a closed client does nothing.
         """
-        self._is_closed = True
-        background = [one for one in (self._watch_caller, self._lease_caller) if one is not None]
-        for caller in (*self._busy, *background):
-            caller.wake()
-        try:
-            while self._busy:  # they end at once
-                await asyncio.sleep(0)
-        finally:
-            self._leases.close()
-        if self._loop is asyncio.get_running_loop():
-            for caller in background:
-                await caller.is_done.wait()
-            callbacks = self._callbacks - {asyncio.current_task()}
-            if callbacks:
-                await asyncio.wait(callbacks, timeout=self._timeout_us / 1_000_000)
-        if self._connections is not None:
-            self._connections.close()
-            self._connections = None
+        await self._pool.close()
 
     # --- keys and values --------------------------------------------------------------------
 
@@ -230,19 +201,8 @@ class AsyncClient:
         state = WatchState(locks=locks, prefix=name, exact=exact, after=after)
         state.least_us = self._timeout_us
         if after is None:
-            self._new_watches.add(state)
-            # Without an event loop, or in the wrong one, the next call does it or says why not.
-            with suppress(RuntimeError, UsageError):
-                self._begin_watches()
+            self._pool.begin_watch(state)
         return AsyncWatch(self, state)
-
-    def _begin_watches(self) -> None:
-        connections, caller = self._connect(), self._watch_caller
-        if caller is None or caller.is_done.is_set():
-            caller = self._watch_caller = BackgroundCaller(
-                connections, self._endpoints, lambda: self._is_closed, self._latest
-            )
-            caller.start(caller.watch_beginnings(self._timeout_us))
 
     # --- transactions, leases and locks -----------------------------------------------------
 
@@ -277,7 +237,7 @@ class AsyncClient:
     def lease(
         self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None
     ) -> AsyncLease:
-        return AsyncLease(self, ttl_in_us(ttl_s), self._in_background(on_lost))
+        return AsyncLease(self, ttl_in_us(ttl_s), self._pool.in_background(on_lost))
 
     def lock(
         self,
@@ -288,7 +248,7 @@ class AsyncClient:
         wait_s: float | None = None,
         on_lost: Callable[[LockLost], object] | None = None,
     ) -> AsyncLock:
-        report = self._in_background(on_lost)
+        report = self._pool.in_background(on_lost)
         return AsyncLock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s), report)
 
     def election(self, name: Text, ttl_s: float = 10.0) -> AsyncElection:
@@ -376,80 +336,7 @@ class AsyncClient:
     async def crash(self, node: int | str, *, down_ms: int) -> None:
         await self._run(cluster_calls.crash, node, down_ms, self._timeout_us)
 
-    # --- calls ------------------------------------------------------------------------------
-
-    async def _run(
-        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
-    ) -> T:
-        """Make a call with a caller that is idle: the one that was used last, or a new one."""
-        connections = self._connect()
-        if self._idle:
-            caller = self._idle.pop()
-        else:
-            caller = AsyncCaller(
-                connections, self._endpoints, lambda: self._is_closed, self._latest
-            )
-        self._busy.add(caller)
-        try:
-            return await caller.run(call(caller, *args, **kwargs))
-        finally:
-            self._busy.remove(caller)
-            self._idle.append(caller)
-
-    def _renewed_leases(self) -> RenewedLeases:
-        """Return the leases of this client. From the first call on, they are renewed."""
-        if self._lease_caller is None:
-            caller = self._lease_caller = BackgroundCaller(
-                self._connect(), self._endpoints, self._leases.is_interrupted, self._latest
-            )
-            caller.start(lease_calls.background_calls(caller, self._leases))
-        return self._leases
-
-    def _connect(self) -> SharedConnections:
-        """Return the connections, which the first call starts."""
-        if self._is_closed:
-            raise UsageError("this client is closed; create a new one")
-        loop = asyncio.get_running_loop()
-        if self._connections is None:
-            connections = self._given_connections
-            if connections is None:
-                # Not above: a browser has no ZeroMQ.
-                from raftpi.client.async_sockets import AsyncSockets
-
-                connections = AsyncSockets(self.key)
-            self._connections = SharedConnections(connections, self._new_watches)
-            self._loop = loop
-        elif self._loop is not loop:
-            raise UsageError("another event loop uses this client; create one for each")
-        return self._connections
-
-    @staticmethod
-    def _workers() -> Workers:
-        """Return the task that runs now, if there is one."""
-        try:
-            task = asyncio.current_task()
-        except RuntimeError:  # a coroutine may be created outside the event loop
-            return ()
-        return () if task is None else (task,)
-
-    def _in_background(self, on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
-        """Return a function that lets the event loop call `on_lost`, and await its result."""
-        if on_lost is None:
-            return None
-        function_or_none(on_lost, "on_lost")
-
-        def call(loss: T) -> None:
-            result = on_lost(loss)
-            if inspect.isawaitable(result):
-                task = asyncio.ensure_future(result)
-                self._callbacks.add(task)
-                task.add_done_callback(self._callbacks.discard)
-
-        def report(loss: T) -> None:
-            if self._loop is not None and not self._loop.is_closed():
-                self._loop.call_soon(call, loss)
-
-        return report
+    # --- helpers ----------------------------------------------------------------------------
 
     def _in_us(self, timeout_s: float | None) -> int:
         return self._timeout_us if timeout_s is None else timeout_in_us(timeout_s)

@@ -1,44 +1,31 @@
 """`Client`, the class through which programs use a cluster.
 
-It keeps a pool of `ClusterConnection`, one for each call that is under way. Each has its own
-sockets and its own session, because ZeroMQ sockets belong to one thread and a session runs one
-command at a time. What a call does is in `key_value_calls.py` and `cluster_calls.py`; whom to ask,
-and when to ask again, is decided in `retries.py`. `AsyncClient` shares all of this.
+What a call does is in `key_value_calls.py` and `cluster_calls.py`; whom to ask, and when to ask
+again, is decided in `retries.py`. `AsyncClient` shares all of this. Connections and threads are in
+`pool.py`.
 """
 
 import builtins
-import inspect
-import os
-import sys
-import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from contextvars import copy_context
 from os import PathLike
 from types import TracebackType
-from typing import Concatenate, ParamSpec, TypeVar
-from weakref import WeakSet
 
 from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
 from raftpi.client.arguments import (
     duration_in_us,
     endpoints_and_key,
-    function_or_none,
     known_revision,
     node_ids,
     timeout_in_us,
     ttl_in_us,
     wait_in_us,
 )
-from raftpi.client.caller import Caller, OnPending, Steps
-from raftpi.client.connection import ClusterConnection
+from raftpi.client.caller import OnPending
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
-from raftpi.client.known_nodes import Address, LatestCluster
-from raftpi.client.lease_calls import RenewedLeases
-from raftpi.client.lock_holder import Workers
+from raftpi.client.known_nodes import Address
 from raftpi.client.locks import Election, Lease, LeaseView, Lock, lease_id
-from raftpi.client.shared_context import keep_untouched, shared_context
+from raftpi.client.pool import ConnectionPool
 from raftpi.client.watch_calls import WatchState
 from raftpi.client.watches import Watch
 from raftpi.command import Listing, Operation, Query
@@ -50,16 +37,10 @@ from raftpi.coordination import (
     TransactionCondition,
     TransactionOperation,
 )
-from raftpi.errors import LeaseLost, LockLost, RaftpiError, UsageError
+from raftpi.errors import LeaseLost, LockLost
 from raftpi.status import EntryTimes, NodeStatus, Offline
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 from raftpi.transport.keys import ClientKey
-
-# How long `close` waits until the leases are ended, besides the timeout of the client.
-CLOSING_S = 1.0
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Client:
@@ -81,8 +62,6 @@ class Client:
     - Timeout: no answer came in time. A write may have taken effect, or may still do so.
     - Unavailable: there is no leader, no majority or no connection. Nothing was changed.
     - UsageError: an argument is wrong, or the client is closed. Nothing was changed.
-
-    The attribute `key` is the `ClientKey` that the client uses, or None.
     """
 
     def __init__(
@@ -105,37 +84,24 @@ class Client:
         Raises UsageError if an endpoint or the timeout is not valid or no cluster was found, and
         KeyProblem if the key cannot be used.
         """
-        self._endpoints, self.key = endpoints_and_key(endpoints, key)
+        addresses, client_key = endpoints_and_key(endpoints, key)
         self._timeout_us = timeout_in_us(timeout_s)
-        self._latest = LatestCluster()
-        self._begin()
-        _clients.add(self)
+        self._pool = ConnectionPool(addresses, client_key, self._timeout_us)
+        self._run = self._pool.run
 
-    def _begin(self) -> None:
-        """Begin without connections, in a new client or in a child process."""
-        self._idle: list[ClusterConnection] = []
-        self._busy: dict[ClusterConnection, int] = {}  # with the id of the thread
-        self._leases = RenewedLeases()
-        self._lease_thread: threading.Thread | None = None
-        # An event instead of a function of this client: the connections must not refer to it, so
-        # that Python deletes a forgotten client at once.
-        self._closing = threading.Event()
-        self._changed = threading.Condition()
+    @property
+    def key(self) -> "ClientKey | None":
+        """The key with which the client connects, or None."""
+        return self._pool.key
 
-    def _begin_in_child(self) -> None:
-        """Begin anew after a fork. The old connections and locks belong to the parent."""
-        is_closed = self._closing.is_set()
-        self._closing.set()  # if the program forked during a call, it ends in the child
-        keep_untouched((self._idle, self._busy))
-        self._begin()
-        if is_closed:
-            self._closing.set()
+    @key.setter
+    def key(self, key: "ClientKey | None") -> None:
+        self._pool.key = key
 
     def __del__(self) -> None:
         """Close the connections of a client that was never closed."""
-        # Without the event, the constructor has failed.
-        closing = getattr(self, "_closing", None)
-        if closing is not None and not closing.is_set():
+        # Without the pool, the constructor has failed.
+        if hasattr(self, "_pool") and not self._pool.is_closed:
             self.close()
             warnings.warn(f"unclosed client {self!r}", ResourceWarning, source=self, stacklevel=2)
 
@@ -157,25 +123,7 @@ class Client:
         are ended, and so its locks are released. Closing a closed client does nothing. A signal
         handler may call this; the call that it has interrupted ends when the handler returns.
         """
-        self._closing.set()
-        with self._changed:
-            for connection in list(self._busy):
-                connection.wake()
-            # A call may be in a function of the user. Then it closes its connection at its end.
-            own = {threading.get_ident()}
-            self._changed.wait_for(
-                lambda: own.issuperset(self._busy.values()), self._timeout_us / 1_000_000
-            )
-            idle, self._idle = self._idle, []
-            while idle:
-                idle.pop().close()
-        self._leases.close()
-        thread = self._lease_thread
-        # Python may call this from `__del__`: in any thread, or when no other thread runs any more.
-        # A signal handler may call it before the thread has started.
-        is_other = thread not in (None, threading.current_thread())
-        if thread is not None and is_other and thread.is_alive() and not sys.is_finalizing():
-            thread.join(CLOSING_S + self._timeout_us / 1_000_000)
+        self._pool.close()
 
     # --- keys and values --------------------------------------------------------------------
 
@@ -437,8 +385,8 @@ class Client:
 
         Raises Refused, Timeout, Unavailable and UsageError.
         """
-        ttl_us, report = ttl_in_us(ttl_s), self._in_background(on_lost)
-        trust = self._run(lease_calls.grant, self._renewed_leases(), ttl_us, self._timeout_us)
+        ttl_us, report = ttl_in_us(ttl_s), self._pool.in_background(on_lost)
+        trust = self._run(lease_calls.grant, self._pool.renewed_leases(), ttl_us, self._timeout_us)
         return Lease(self, trust, report)
 
     def lock(
@@ -468,7 +416,7 @@ class Client:
         Entering the block raises LockTaken if that time is over, Refused, Timeout, Unavailable and
         UsageError. The lock is not held then.
         """
-        report = self._in_background(on_lost)
+        report = self._pool.in_background(on_lost)
         return Lock(self, name, ttl_in_us(ttl_s), value, wait_in_us(wait_s), report)
 
     def election(self, name: Text, ttl_s: float = 10.0) -> Election:
@@ -690,7 +638,7 @@ class Client:
         """
         self._run(cluster_calls.crash, node, down_ms, self._timeout_us)
 
-    # --- connections ------------------------------------------------------------------------
+    # --- helpers ----------------------------------------------------------------------------
 
     def _watch(self, prefix: Text, after: int | None, *, locks: bool, exact: bool) -> Watch:
         name, after = to_bytes(prefix, "prefix"), known_revision(after)
@@ -699,122 +647,5 @@ class Client:
         self._run(watch_calls.start, state, self._timeout_us)
         return Watch(self, state)
 
-    def _run(
-        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
-    ) -> T:
-        """Make a call with a connection that no other call uses."""
-        with self._connection() as connection:
-            return connection.run(call(connection, *args, **kwargs))
-
-    @contextmanager
-    def _connection(self) -> Iterator[ClusterConnection]:
-        """Lend a connection to one call: the one that was used last, because it is still open."""
-        with self._changed:
-            if self._closing.is_set():
-                raise UsageError("this client is closed; create a new one")
-            closing = self._closing
-            try:
-                connection = self._idle.pop()
-            except IndexError:
-                connection = ClusterConnection(
-                    shared_context(), self._endpoints, closing.is_set, self.key, self._latest
-                )
-            self._busy[connection] = threading.get_ident()
-        # Any exception but ours interrupts the call, and its session may have a command pending.
-        is_usable = False
-        try:
-            yield connection
-            is_usable = True
-        except RaftpiError:
-            is_usable = True
-            raise
-        finally:
-            if closing is self._closing:
-                self._take_back(connection, is_usable)
-            else:  # the program has forked during the call, and this is the child
-                keep_untouched(connection)
-
-    def _take_back(self, connection: ClusterConnection, is_usable: bool) -> None:
-        with self._changed:
-            del self._busy[connection]
-            if is_usable and not self._closing.is_set():
-                self._idle.append(connection)
-            else:
-                connection.close()
-            self._changed.notify_all()
-
-    def _renewed_leases(self) -> RenewedLeases:
-        """Return the leases of this client. The first call starts the thread that renews them."""
-        with self._changed:
-            if self._lease_thread is None and not self._closing.is_set():
-                connection = ClusterConnection(
-                    shared_context(),
-                    self._endpoints,
-                    self._leases.is_interrupted,
-                    self.key,
-                    self._latest,
-                )
-                self._lease_thread = threading.Thread(
-                    target=_maintain_leases,
-                    args=(connection, self._leases),
-                    name="raftpi leases",
-                    daemon=True,
-                )
-                self._lease_thread.start()
-        return self._leases
-
-    _new_mutex = staticmethod(threading.RLock)
-
-    @staticmethod
-    def _workers() -> Workers:
-        return (threading.current_thread(),)
-
-    @property
-    def _is_closed(self) -> bool:
-        return self._closing.is_set()
-
-    @staticmethod
-    def _in_background(on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
-        """Return a function that calls `on_lost` in a new thread, so that no renewal waits."""
-        if on_lost is None:
-            return None
-        function_or_none(on_lost, "on_lost")
-        if inspect.iscoroutinefunction(on_lost):
-            raise UsageError("on_lost is a coroutine function, which only AsyncClient can run")
-
-        def report(loss: T) -> None:
-            thread = threading.Thread(
-                target=copy_context().run, args=(on_lost, loss), name="raftpi on_lost"
-            )
-            thread.daemon = False  # it may switch something off
-            # In `atexit`, this thread counts as ended, and Python would wait for no new one.
-            if threading.current_thread().is_alive():
-                with suppress(RuntimeError):  # too many, or in Python 3.12 the main one has ended
-                    thread.start()
-                    return
-            with suppress(Exception):  # the renewals must go on
-                on_lost(loss)
-
-        return report
-
     def _in_us(self, timeout_s: float | None) -> int:
         return self._timeout_us if timeout_s is None else timeout_in_us(timeout_s)
-
-
-def _maintain_leases(connection: ClusterConnection, leases: RenewedLeases) -> None:
-    """Renew leases until the client is closed. Runs in a thread, which does not know the client."""
-    for steps in lease_calls.background_calls(connection, leases):
-        connection.run(steps)
-    connection.close()
-
-
-# All clients of this process that still exist.
-_clients: WeakSet[Client] = WeakSet()
-
-
-def _begin_in_child() -> None:
-    for client in _clients:
-        client._begin_in_child()
-
-
-os.register_at_fork(after_in_child=_begin_in_child)

@@ -8,7 +8,7 @@ import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client import lease_calls, lock_holder, watch_calls
 from raftpi.client.arguments import ttl_in_us, wait_in_us
@@ -16,14 +16,17 @@ from raftpi.client.key_value_calls import Text, to_bytes
 from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lease_rules import LeaseTrust
 from raftpi.client.lock_holder import LockHolder, NewMutex, Workers
+from raftpi.client.pool_owners import AsyncPoolOwner, PoolOwner
 from raftpi.client.watch_calls import WatchEvent, WatchState
+from raftpi.client.watches import AsyncWatch, Watch
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
 from raftpi.system import clock
 
+# Only for type checkers, see `pool_owners.py`.
 if TYPE_CHECKING:
-    from raftpi.client.async_client import AsyncClient
-    from raftpi.client.client import Client
+    from raftpi.client.async_pool import AsyncPool
+    from raftpi.client.pool import ConnectionPool
 
 T = TypeVar("T")
 
@@ -128,12 +131,12 @@ class Lease(LeaseView):
 
     def __init__(
         self,
-        client: "Client",
+        client: PoolOwner,
         trust: LeaseTrust,
         on_lost: Callable[[LeaseLost], None] | None = None,
     ) -> None:
-        self._client = client
-        self._accept(trust, client._leases, on_lost)
+        self._client, self._pool = client, client._pool
+        self._accept(trust, self._pool.leases, on_lost)
 
     def __enter__(self) -> "Lease":
         return self
@@ -150,14 +153,14 @@ class Lease(LeaseView):
 
         If the cluster does not answer in time, this goes on in the background.
         """
-        client = self._client
+        pool = self._pool
         if self._close():
             with suppress(UsageError):  # the client is being closed, and that ends the lease
-                client._run(lease_calls.end, client._leases, self._held_trust(), client._timeout_us)
+                pool.run(lease_calls.end, pool.leases, self._held_trust(), pool.timeout_us)
 
     def wait_lost(self, timeout_s: float | None = None) -> bool:
         """Wait until the lease is lost or closed. Return False if `timeout_s` is over before."""
-        return _wait_lost(self._client, self._held_trust(), lambda: self.is_held, timeout_s)
+        return _wait_lost(self._pool, self._held_trust(), lambda: self.is_held, timeout_s)
 
 
 class AsyncLease(LeaseView):
@@ -170,19 +173,22 @@ class AsyncLease(LeaseView):
     """
 
     def __init__(
-        self, client: "AsyncClient", ttl_us: int, on_lost: Callable[[LeaseLost], None] | None = None
+        self,
+        client: AsyncPoolOwner,
+        ttl_us: int,
+        on_lost: Callable[[LeaseLost], None] | None = None,
     ) -> None:
-        self._client = client
+        self._client, self._pool = client, client._pool
         self._ttl_us = ttl_us
         self._on_lost = on_lost
 
     def __await__(self) -> "Generator[object, None, AsyncLease]":
         if self._trust is None:
-            client = self._client
-            trust = yield from client._run(
-                lease_calls.grant, client._renewed_leases(), self._ttl_us, client._timeout_us
+            pool = self._pool
+            trust = yield from pool.run(
+                lease_calls.grant, pool.renewed_leases(), self._ttl_us, pool.timeout_us
             ).__await__()
-            self._accept(trust, client._leases, self._on_lost)
+            self._accept(trust, pool.leases, self._on_lost)
         return self
 
     async def __aenter__(self) -> "AsyncLease":
@@ -197,34 +203,32 @@ class AsyncLease(LeaseView):
 
     async def close(self) -> None:
         """See `Lease.close`."""
-        client = self._client
-        if self._close() and not client._is_closed:
-            await client._run(
-                lease_calls.end, client._leases, self._held_trust(), client._timeout_us
-            )
+        pool = self._pool
+        if self._close() and not pool.is_closed:
+            await pool.run(lease_calls.end, pool.leases, self._held_trust(), pool.timeout_us)
 
     async def wait_lost(self, timeout_s: float | None = None) -> bool:
         """See `Lease.wait_lost`."""
         trust = self._held_trust()
-        return await _await_lost(self._client, trust, lambda: self.is_held, timeout_s)
+        return await _await_lost(self._pool, trust, lambda: self.is_held, timeout_s)
 
 
 def _wait_lost(
-    client: "Client", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
+    pool: "ConnectionPool", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
 ) -> bool:
     timeout_us = wait_in_us(timeout_s)
     try:
-        return client._run(lease_calls.wait_for_loss, client._leases, trust, is_held, timeout_us)
+        return pool.run(lease_calls.wait_for_loss, pool.leases, trust, is_held, timeout_us)
     except UsageError:  # the client is closed
         return True
 
 
 async def _await_lost(
-    client: "AsyncClient", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
+    pool: "AsyncPool", trust: LeaseTrust, is_held: Callable[[], bool], timeout_s: float | None
 ) -> bool:
     timeout_us = wait_in_us(timeout_s)
-    return client._is_closed or await client._run(
-        lease_calls.wait_for_loss, client._leases, trust, is_held, timeout_us
+    return pool.is_closed or await pool.run(
+        lease_calls.wait_for_loss, pool.leases, trust, is_held, timeout_us
     )
 
 
@@ -299,15 +303,15 @@ class Lock(LockView):
 
     def __init__(
         self,
-        client: "Client",
+        client: PoolOwner,
         name: Text,
         ttl_us: int,
         value: Text,
         wait_us: int | None,
         on_lost: Callable[[LockLost], None] | None = None,
     ) -> None:
-        super().__init__(name, ttl_us, value, wait_us, on_lost, client._new_mutex)
-        self._client = client
+        self._client, self._pool = client, client._pool
+        super().__init__(name, ttl_us, value, wait_us, on_lost, self._pool.new_mutex)
 
     def __enter__(self) -> "Lock":
         self._acquire(enters=True)
@@ -320,7 +324,7 @@ class Lock(LockView):
             finally:
                 self._release(leaves=True)
         except (KeyboardInterrupt, SystemExit):
-            self._holder.abandon(self._client._leases, self._client._workers(), leaves=True)
+            self._holder.abandon(self._pool.leases, self._pool.workers(), leaves=True)
             raise
 
     def acquire(self) -> bool:
@@ -343,24 +347,22 @@ class Lock(LockView):
         """Wait until the lock is lost or released. Return False if `timeout_s` is over before."""
         claim = self._holder.claim
         return claim is None or _wait_lost(
-            self._client, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
+            self._pool, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
         )
 
     def _acquire(self, *, enters: bool) -> None:
-        client, workers = self._client, self._client._workers()
-        leases = client._renewed_leases()
+        pool, workers = self._pool, self._pool.workers()
+        leases = pool.renewed_leases()
         try:
-            client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+            pool.run(self._holder.acquire, leases, workers, pool.timeout_us, enters=enters)
         except (KeyboardInterrupt, SystemExit):
             self._holder.abandon(leases, workers, leaves=enters)
             raise
 
     def _release(self, *, leaves: bool) -> None:
-        client, workers = self._client, self._client._workers()
+        pool, workers = self._pool, self._pool.workers()
         with suppress(UsageError):  # the client is closed, and that has released the lock
-            client._run(
-                self._holder.release, client._leases, workers, client._timeout_us, leaves=leaves
-            )
+            pool.run(self._holder.release, pool.leases, workers, pool.timeout_us, leaves=leaves)
 
 
 class AsyncLock(LockView):
@@ -372,7 +374,7 @@ class AsyncLock(LockView):
 
     def __init__(
         self,
-        client: "AsyncClient",
+        client: AsyncPoolOwner,
         name: Text,
         ttl_us: int,
         value: Text,
@@ -380,7 +382,7 @@ class AsyncLock(LockView):
         on_lost: Callable[[LockLost], None] | None = None,
     ) -> None:
         super().__init__(name, ttl_us, value, wait_us, on_lost)
-        self._client = client
+        self._client, self._pool = client, client._pool
 
     async def __aenter__(self) -> "AsyncLock":
         await self._acquire((), enters=True)
@@ -399,36 +401,68 @@ class AsyncLock(LockView):
         The lock belongs to the task that calls this, also if another task runs the coroutine, as
         in `asyncio.wait_for(lock.acquire(), 5)`.
         """
-        return self._acquire(self._client._workers(), enters=False)
+        return self._acquire(self._pool.workers(), enters=False)
 
     @_returns_coroutine
     def release(self) -> Coroutine[Any, Any, None]:
         """See `Lock.release`."""
-        return self._release(self._client._workers(), leaves=False)
+        return self._release(self._pool.workers(), leaves=False)
 
     async def wait_lost(self, timeout_s: float | None = None) -> bool:
         """See `Lock.wait_lost`."""
         claim = self._holder.claim
         return claim is None or await _await_lost(
-            self._client, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
+            self._pool, claim.lease, lambda: claim.is_held(clock.now_us()), timeout_s
         )
 
     async def _acquire(self, creators: Workers, *, enters: bool) -> bool:
-        client = self._client
-        leases, workers = client._renewed_leases(), client._workers() + creators
-        await client._run(self._holder.acquire, leases, workers, client._timeout_us, enters=enters)
+        pool = self._pool
+        leases, workers = pool.renewed_leases(), pool.workers() + creators
+        await pool.run(self._holder.acquire, leases, workers, pool.timeout_us, enters=enters)
         return True
 
     async def _release(self, creators: Workers, *, leaves: bool) -> None:
-        client = self._client
-        if not client._is_closed:
-            workers = client._workers() + creators
-            await client._run(
-                self._holder.release, client._leases, workers, client._timeout_us, leaves=leaves
+        pool = self._pool
+        if not pool.is_closed:
+            workers = pool.workers() + creators
+            await pool.run(
+                self._holder.release, pool.leases, workers, pool.timeout_us, leaves=leaves
             )
 
 
 # --- elections --------------------------------------------------------------------------------
+
+
+class _ElectionClient(PoolOwner, Protocol):
+    """The methods of `Client` that an election calls."""
+
+    def lock(
+        self,
+        name: Text,
+        ttl_s: float,
+        *,
+        value: Text,
+        wait_s: float | None,
+        on_lost: Callable[[LockLost], object] | None,
+    ) -> Lock: ...
+
+    def watch_locks(self, prefix: Text, *, after: int, exact: bool) -> Watch: ...
+
+
+class _AsyncElectionClient(AsyncPoolOwner, Protocol):
+    """The methods of `AsyncClient` that an election calls."""
+
+    def lock(
+        self,
+        name: Text,
+        ttl_s: float,
+        *,
+        value: Text,
+        wait_s: float | None,
+        on_lost: Callable[[LockLost], object] | None,
+    ) -> AsyncLock: ...
+
+    def watch_locks(self, prefix: Text, *, after: int, exact: bool) -> AsyncWatch: ...
 
 
 class ElectionView:
@@ -456,9 +490,9 @@ class ElectionView:
 class Election(ElectionView):
     """An election: whoever holds its lock leads. `Client.election` creates it."""
 
-    def __init__(self, client: "Client", name: Text, ttl_s: float) -> None:
+    def __init__(self, client: _ElectionClient, name: Text, ttl_s: float) -> None:
         super().__init__(name, ttl_s)
-        self._client = client
+        self._client, self._pool = client, client._pool
 
     def stand(
         self,
@@ -475,22 +509,20 @@ class Election(ElectionView):
         lock = self._client.lock(
             self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost
         )
-        self._add(lock, self._client._workers())
+        self._add(lock, self._pool.workers())
         lock.acquire()
         return lock
 
     def resign(self) -> None:
         """Let somebody else lead, and end each `stand` of this object that waits."""
-        client = self._client
+        pool = self._pool
         with suppress(UsageError):  # the client is closed, and that has released the lock
-            client._run(lock_holder.resign, client._leases, list(self._holders), client._timeout_us)
+            pool.run(lock_holder.resign, pool.leases, list(self._holders), pool.timeout_us)
 
     def leader(self) -> Leader | None:
         """Return who leads now, or None."""
         return _leader_in(
-            self._client._run(
-                watch_calls.read_locks, self._name, self._client._timeout_us, exact=True
-            )
+            self._pool.run(watch_calls.read_locks, self._name, self._pool.timeout_us, exact=True)
         )
 
     @overload
@@ -512,9 +544,9 @@ class Election(ElectionView):
 class AsyncElection(ElectionView):
     """What `AsyncClient.election` returns: the same as `Election`, for asyncio."""
 
-    def __init__(self, client: "AsyncClient", name: Text, ttl_s: float) -> None:
+    def __init__(self, client: _AsyncElectionClient, name: Text, ttl_s: float) -> None:
         super().__init__(name, ttl_s)
-        self._client = client
+        self._client, self._pool = client, client._pool
         self._resigned_count = 0
 
     @_returns_coroutine
@@ -526,15 +558,12 @@ class AsyncElection(ElectionView):
         on_lost: Callable[[LockLost], object] | None = None,
     ) -> Coroutine[Any, Any, AsyncLock]:
         """See `Election.stand`. `resign` ends it also if no task has begun to run it."""
-        client, creators, resigned_count = (
-            self._client,
-            self._client._workers(),
-            self._resigned_count,
-        )
+        client, pool = self._client, self._pool
+        creators, resigned_count = pool.workers(), self._resigned_count
 
         async def stand() -> AsyncLock:
             lock = client.lock(self._name, self._ttl_s, value=value, wait_s=wait_s, on_lost=on_lost)
-            self._add(lock, client._workers() + creators)
+            self._add(lock, pool.workers() + creators)
             if resigned_count != self._resigned_count:
                 lock._holder.withdraw()
             await lock._acquire(creators, enters=False)
@@ -544,17 +573,17 @@ class AsyncElection(ElectionView):
 
     async def resign(self) -> None:
         """See `Election.resign`."""
-        client = self._client
+        pool = self._pool
         self._resigned_count += 1
-        if not client._is_closed:
+        if not pool.is_closed:
             holders = list(self._holders)
-            await client._run(lock_holder.resign, client._leases, holders, client._timeout_us)
+            await pool.run(lock_holder.resign, pool.leases, holders, pool.timeout_us)
 
     async def leader(self) -> Leader | None:
         """See `Election.leader`."""
         return _leader_in(
-            await self._client._run(
-                watch_calls.read_locks, self._name, self._client._timeout_us, exact=True
+            await self._pool.run(
+                watch_calls.read_locks, self._name, self._pool.timeout_us, exact=True
             )
         )
 

@@ -4,14 +4,10 @@ What a watch asks for, and which node it asks, is in `watch_calls.py`.
 """
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING
 
 from raftpi.client.arguments import wait_in_us
+from raftpi.client.pool_owners import AsyncPoolOwner, PoolOwner
 from raftpi.client.watch_calls import WatchEvent, WatchState, next_event, start
-
-if TYPE_CHECKING:
-    from raftpi.client.async_client import AsyncClient
-    from raftpi.client.client import Client
 
 
 class Watch:
@@ -21,8 +17,8 @@ class Watch:
     that, each event goes to one of them.
     """
 
-    def __init__(self, client: "Client", state: WatchState) -> None:
-        self._client = client
+    def __init__(self, client: PoolOwner, state: WatchState) -> None:
+        self._client, self._pool = client, client._pool
         self._state = state
 
     def __enter__(self) -> "Watch":
@@ -35,7 +31,7 @@ class Watch:
         return self
 
     def __next__(self) -> WatchEvent:
-        event = None if self._client._is_closed else self.wait()
+        event = None if self._pool.is_closed else self.wait()
         if event is None:
             raise StopIteration
         return event
@@ -47,7 +43,7 @@ class Watch:
         much longer. The keys of a large reset may take several calls, and none is read twice.
         """
         timeout_us = wait_in_us(timeout_s)
-        return self._client._run(next_event, self._state, timeout_us)
+        return self._pool.run(next_event, self._state, timeout_us)
 
     def close(self) -> None:
         """End the watch. A thread that waits for an event returns at once."""
@@ -68,12 +64,12 @@ class AsyncWatch:
     and again, use `wait`: unlike a task that is cancelled, it leaves no request at the node.
     """
 
-    def __init__(self, client: "AsyncClient", state: WatchState) -> None:
-        self._client = client
+    def __init__(self, client: AsyncPoolOwner, state: WatchState) -> None:
+        self._client, self._pool = client, client._pool
         self._state = state
 
     def __await__(self) -> "Generator[object, None, AsyncWatch]":
-        yield from self._client._run(start, self._state, self._client._timeout_us).__await__()
+        yield from self._pool.run(start, self._state, self._pool.timeout_us).__await__()
         return self
 
     async def __aenter__(self) -> "AsyncWatch":
@@ -86,7 +82,7 @@ class AsyncWatch:
         return self
 
     async def __anext__(self) -> WatchEvent:
-        event = None if self._client._is_closed else await self.wait()
+        event = None if self._pool.is_closed else await self.wait()
         if event is None:
             raise StopAsyncIteration
         return event
@@ -96,7 +92,7 @@ class AsyncWatch:
         timeout_us = wait_in_us(timeout_s)
         if self._state.after is None:
             await self
-        return await self._client._run(next_event, self._state, timeout_us)
+        return await self._pool.run(next_event, self._state, timeout_us)
 
     def close(self) -> None:
         """End the watch. A task that waits for an event returns at once."""

@@ -29,7 +29,7 @@ def test_it_has_the_methods_of_client_with_the_same_arguments() -> None:
         return {
             name: list(inspect.signature(method).parameters.values())
             for name, method in vars(kind).items()
-            if not name.startswith("_")
+            if not name.startswith("_") and name != "key"
         }
 
     assert methods(AsyncClient) == methods(Client)

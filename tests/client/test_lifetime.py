@@ -110,7 +110,7 @@ def test_closing_does_not_wait_longer_than_the_timeout(cluster: FakeCluster) -> 
     client.close()
     may_end.set()
     thread.join()
-    assert client._idle == []
+    assert client._pool._idle == []
 
 
 # --- after a fork --------------------------------------------------------------------------
@@ -163,7 +163,7 @@ def test_a_child_works_although_a_call_of_another_thread_was_under_way(
     thread = threading.Thread(target=lambda: client.put("k", "from a thread"))
     thread.start()
     assert is_asked.wait(60)
-    with client._changed:  # as if another thread were taking a connection
+    with client._pool._changed:  # as if another thread were taking a connection
         may_answer.set()
         in_child(lambda: (client.put("child", "v"), client.close()))
     thread.join()

@@ -79,7 +79,7 @@ def test_a_closed_client_is_a_loss(own, pool, what) -> None:
     losses = queue.SimpleQueue()
     held = hold(own, what, losses.put, LONG_S)
     waiting = pool.submit(lambda: (held.wait_lost(), held.is_held))
-    wait_until(lambda: bool(own._busy))
+    wait_until(lambda: bool(own._pool._busy))
     own.close()
     assert waiting.result() == (True, False)
     assert "closed" in str(losses.get(timeout=10))

@@ -137,7 +137,7 @@ def test_a_known_address_is_used_while_no_name_server_answers(
     with Client(named(cluster.endpoints[0], "pi1")) as client:
         client.put("k", "v")
         names.addresses = {"pi1": SILENT}
-        client._idle[0]._connections._drop(named(cluster.endpoints[0], "pi1"))
+        client._pool._idle[0]._connections._drop(named(cluster.endpoints[0], "pi1"))
         began = time.monotonic()
         client.put("k", "w")
         assert time.monotonic() - began < 1.0

@@ -114,7 +114,7 @@ def test_a_thread_may_end_the_block_of_another_one(own, pool) -> None:
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("call", ["acquire", "release"])
 def test_an_interrupted_block_leaves_nothing_behind(own, monkeypatch, call, when) -> None:
-    lock, run = own.lock("heater", 30), own._run
+    lock, run = own.lock("heater", 30), own._pool.run
 
     def interrupted(steps, *args, **options) -> None:
         if steps.__name__ != call or when == "after":
@@ -123,7 +123,7 @@ def test_an_interrupted_block_leaves_nothing_behind(own, monkeypatch, call, when
             raise KeyboardInterrupt
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(own, "_run", interrupted)
+        patch.setattr(own._pool, "run", interrupted)
         token_in_block(lock)
     wait_until(lambda: own.locks() == [])
     assert token_in_block(lock)

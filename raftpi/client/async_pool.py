@@ -1,0 +1,166 @@
+"""The connections, callers and background tasks of an `AsyncClient`."""
+
+import asyncio
+import inspect
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
+from weakref import WeakSet
+
+from raftpi.client import lease_calls
+from raftpi.client.arguments import (
+    function_or_none,
+)
+from raftpi.client.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
+from raftpi.client.caller import Caller, Steps
+from raftpi.client.connection_events import AsyncConnections
+from raftpi.client.known_nodes import LatestCluster
+from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lock_holder import Workers
+from raftpi.client.watch_calls import WatchState
+from raftpi.errors import UsageError
+
+if TYPE_CHECKING:
+    from raftpi.transport.keys import ClientKey
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class AsyncPool:
+    """Runs the calls of a client, and of its leases, locks and watches, in one event loop.
+
+    Each call that is under way has an `AsyncCaller` with its own session. All of them share one
+    connection to each node.
+    """
+
+    def __init__(
+        self,
+        endpoints: tuple[str, ...],
+        key: "ClientKey | None",
+        timeout_us: int,
+        connections: AsyncConnections | None,
+    ) -> None:
+        self._endpoints = endpoints
+        self.key = key
+        self.timeout_us = timeout_us
+        self._given_connections = connections
+        self._connections: SharedConnections | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._idle: list[AsyncCaller] = []
+        self._busy: set[AsyncCaller] = set()
+        self.is_closed = False
+        self._latest = LatestCluster()
+        self.leases = RenewedLeases()
+        self._lease_caller: BackgroundCaller | None = None
+        self._new_watches: WeakSet[WatchState] = WeakSet()
+        self._watch_caller: BackgroundCaller | None = None
+        # The coroutines of `on_lost` that run. The event loop refers to them only weakly.
+        self._callbacks: set[asyncio.Future[object]] = set()
+
+    async def close(self) -> None:
+        """See `AsyncClient.close`."""
+        self.is_closed = True
+        background = [one for one in (self._watch_caller, self._lease_caller) if one is not None]
+        for caller in (*self._busy, *background):
+            caller.wake()
+        try:
+            while self._busy:  # they end at once
+                await asyncio.sleep(0)
+        finally:
+            self.leases.close()
+        if self._loop is asyncio.get_running_loop():
+            for caller in background:
+                await caller.is_done.wait()
+            callbacks = self._callbacks - {asyncio.current_task()}
+            if callbacks:
+                await asyncio.wait(callbacks, timeout=self.timeout_us / 1_000_000)
+        if self._connections is not None:
+            self._connections.close()
+            self._connections = None
+
+    def begin_watch(self, state: WatchState) -> None:
+        """Let a watch begin as soon as the leader answers, and before the next call."""
+        self._new_watches.add(state)
+        # Without an event loop, or in the wrong one, the next call does it or says why not.
+        with suppress(RuntimeError, UsageError):
+            self._begin_watches()
+
+    def _begin_watches(self) -> None:
+        connections, caller = self._connect(), self._watch_caller
+        if caller is None or caller.is_done.is_set():
+            caller = self._watch_caller = BackgroundCaller(
+                connections, self._endpoints, lambda: self.is_closed, self._latest
+            )
+            caller.start(caller.watch_beginnings(self.timeout_us))
+
+    async def run(
+        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Make a call with a caller that is idle: the one that was used last, or a new one."""
+        connections = self._connect()
+        if self._idle:
+            caller = self._idle.pop()
+        else:
+            caller = AsyncCaller(connections, self._endpoints, lambda: self.is_closed, self._latest)
+        self._busy.add(caller)
+        try:
+            return await caller.run(call(caller, *args, **kwargs))
+        finally:
+            self._busy.remove(caller)
+            self._idle.append(caller)
+
+    def renewed_leases(self) -> RenewedLeases:
+        """Return the leases of this client. From the first call on, they are renewed."""
+        if self._lease_caller is None:
+            caller = self._lease_caller = BackgroundCaller(
+                self._connect(), self._endpoints, self.leases.is_interrupted, self._latest
+            )
+            caller.start(lease_calls.background_calls(caller, self.leases))
+        return self.leases
+
+    def _connect(self) -> SharedConnections:
+        """Return the connections, which the first call starts."""
+        if self.is_closed:
+            raise UsageError("this client is closed; create a new one")
+        loop = asyncio.get_running_loop()
+        if self._connections is None:
+            connections = self._given_connections
+            if connections is None:
+                # Not above: a browser has no ZeroMQ.
+                from raftpi.client.async_sockets import AsyncSockets
+
+                connections = AsyncSockets(self.key)
+            self._connections = SharedConnections(connections, self._new_watches)
+            self._loop = loop
+        elif self._loop is not loop:
+            raise UsageError("another event loop uses this client; create one for each")
+        return self._connections
+
+    @staticmethod
+    def workers() -> Workers:
+        """Return the task that runs now, if there is one."""
+        try:
+            task = asyncio.current_task()
+        except RuntimeError:  # a coroutine may be created outside the event loop
+            return ()
+        return () if task is None else (task,)
+
+    def in_background(self, on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
+        """Return a function that lets the event loop call `on_lost`, and await its result."""
+        if on_lost is None:
+            return None
+        function_or_none(on_lost, "on_lost")
+
+        def call(loss: T) -> None:
+            result = on_lost(loss)
+            if inspect.isawaitable(result):
+                task = asyncio.ensure_future(result)
+                self._callbacks.add(task)
+                task.add_done_callback(self._callbacks.discard)
+
+        def report(loss: T) -> None:
+            if self._loop is not None and not self._loop.is_closed():
+                self._loop.call_soon(call, loss)
+
+        return report

@@ -1,0 +1,207 @@
+"""The connections and threads of a `Client`, and what becomes of them after a fork."""
+
+import inspect
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import copy_context
+from typing import Concatenate, ParamSpec, TypeVar
+from weakref import WeakSet
+
+from raftpi.client import lease_calls
+from raftpi.client.arguments import (
+    function_or_none,
+)
+from raftpi.client.caller import Caller, Steps
+from raftpi.client.connection import ClusterConnection
+from raftpi.client.known_nodes import LatestCluster
+from raftpi.client.lease_calls import RenewedLeases
+from raftpi.client.lock_holder import Workers
+from raftpi.client.shared_context import keep_untouched, shared_context
+from raftpi.errors import RaftpiError, UsageError
+from raftpi.transport.keys import ClientKey
+
+# How long `close` waits until the leases are ended, besides the timeout of the client.
+CLOSING_S = 1.0
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class ConnectionPool:
+    """Runs the calls of a client, and of its leases, locks and watches.
+
+    Each call that is under way has a `ClusterConnection` with its own sockets and its own session,
+    because ZeroMQ sockets belong to one thread and a session runs one command at a time.
+    """
+
+    def __init__(self, endpoints: tuple[str, ...], key: ClientKey | None, timeout_us: int) -> None:
+        self._endpoints = endpoints
+        self.key = key
+        self.timeout_us = timeout_us
+        self._latest = LatestCluster()
+        self._begin()
+        _pools.add(self)
+
+    def _begin(self) -> None:
+        """Begin without connections, in a new pool or in a child process."""
+        self._idle: list[ClusterConnection] = []
+        self._busy: dict[ClusterConnection, int] = {}  # with the id of the thread
+        self.leases = RenewedLeases()
+        self._lease_thread: threading.Thread | None = None
+        # An event instead of a function of this pool: the connections must not refer to it, so
+        # that Python deletes it at once with a forgotten client.
+        self._closing = threading.Event()
+        self._changed = threading.Condition()
+
+    def _begin_in_child(self) -> None:
+        """Begin anew after a fork. The old connections and locks belong to the parent."""
+        is_closed = self._closing.is_set()
+        self._closing.set()  # if the program forked during a call, it ends in the child
+        keep_untouched((self._idle, self._busy))
+        self._begin()
+        if is_closed:
+            self._closing.set()
+
+    def close(self) -> None:
+        """See `Client.close`."""
+        self._closing.set()
+        with self._changed:
+            for connection in list(self._busy):
+                connection.wake()
+            # A call may be in a function of the user. Then it closes its connection at its end.
+            own = {threading.get_ident()}
+            self._changed.wait_for(
+                lambda: own.issuperset(self._busy.values()), self.timeout_us / 1_000_000
+            )
+            idle, self._idle = self._idle, []
+            while idle:
+                idle.pop().close()
+        self.leases.close()
+        thread = self._lease_thread
+        # Python may call this from `__del__`: in any thread, or when no other thread runs any more.
+        # A signal handler may call it before the thread has started.
+        is_other = thread not in (None, threading.current_thread())
+        if thread is not None and is_other and thread.is_alive() and not sys.is_finalizing():
+            thread.join(CLOSING_S + self.timeout_us / 1_000_000)
+
+    def run(
+        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Make a call with a connection that no other call uses."""
+        with self._connection() as connection:
+            return connection.run(call(connection, *args, **kwargs))
+
+    @contextmanager
+    def _connection(self) -> Iterator[ClusterConnection]:
+        """Lend a connection to one call: the one that was used last, because it is still open."""
+        with self._changed:
+            if self._closing.is_set():
+                raise UsageError("this client is closed; create a new one")
+            closing = self._closing
+            try:
+                connection = self._idle.pop()
+            except IndexError:
+                connection = ClusterConnection(
+                    shared_context(), self._endpoints, closing.is_set, self.key, self._latest
+                )
+            self._busy[connection] = threading.get_ident()
+        # Any exception but ours interrupts the call, and its session may have a command pending.
+        is_usable = False
+        try:
+            yield connection
+            is_usable = True
+        except RaftpiError:
+            is_usable = True
+            raise
+        finally:
+            if closing is self._closing:
+                self._take_back(connection, is_usable)
+            else:  # the program has forked during the call, and this is the child
+                keep_untouched(connection)
+
+    def _take_back(self, connection: ClusterConnection, is_usable: bool) -> None:
+        with self._changed:
+            del self._busy[connection]
+            if is_usable and not self._closing.is_set():
+                self._idle.append(connection)
+            else:
+                connection.close()
+            self._changed.notify_all()
+
+    def renewed_leases(self) -> RenewedLeases:
+        """Return the leases of this client. The first call starts the thread that renews them."""
+        with self._changed:
+            if self._lease_thread is None and not self._closing.is_set():
+                connection = ClusterConnection(
+                    shared_context(),
+                    self._endpoints,
+                    self.leases.is_interrupted,
+                    self.key,
+                    self._latest,
+                )
+                self._lease_thread = threading.Thread(
+                    target=_maintain_leases,
+                    args=(connection, self.leases),
+                    name="raftpi leases",
+                    daemon=True,
+                )
+                self._lease_thread.start()
+        return self.leases
+
+    new_mutex = staticmethod(threading.RLock)
+
+    @staticmethod
+    def workers() -> Workers:
+        """Return the thread that runs now."""
+        return (threading.current_thread(),)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether `close` has been called."""
+        return self._closing.is_set()
+
+    @staticmethod
+    def in_background(on_lost: Callable[[T], object] | None) -> Callable[[T], None] | None:
+        """Return a function that calls `on_lost` in a new thread, so that no renewal waits."""
+        if on_lost is None:
+            return None
+        function_or_none(on_lost, "on_lost")
+        if inspect.iscoroutinefunction(on_lost):
+            raise UsageError("on_lost is a coroutine function, which only AsyncClient can run")
+
+        def report(loss: T) -> None:
+            thread = threading.Thread(
+                target=copy_context().run, args=(on_lost, loss), name="raftpi on_lost"
+            )
+            thread.daemon = False  # it may switch something off
+            # In `atexit`, this thread counts as ended, and Python would wait for no new one.
+            if threading.current_thread().is_alive():
+                with suppress(RuntimeError):  # too many, or in Python 3.12 the main one has ended
+                    thread.start()
+                    return
+            with suppress(Exception):  # the renewals must go on
+                on_lost(loss)
+
+        return report
+
+
+def _maintain_leases(connection: ClusterConnection, leases: RenewedLeases) -> None:
+    """Renew leases until the client is closed. Runs in a thread, which does not know the client."""
+    for steps in lease_calls.background_calls(connection, leases):
+        connection.run(steps)
+    connection.close()
+
+
+# All pools of this process that still exist.
+_pools: WeakSet[ConnectionPool] = WeakSet()
+
+
+def _begin_in_child() -> None:
+    for pool in _pools:
+        pool._begin_in_child()
+
+
+os.register_at_fork(after_in_child=_begin_in_child)
