@@ -6,7 +6,7 @@ any message, late or twice, any timer, or a restart between any two steps. docs/
 how to use it.
 
 - `scenarios.py`     where each search starts, and which interventions are allowed
-- `replica.py`       one replica with its disk, and what an event changes there
+- `replica.py`       one replica, and what an event changes there; `disk_contents.py` is its disk
 - `actions.py`       all possible events besides messages; `budget.py` counts interventions
 - `state_space.py`   the states of a whole cluster, and the steps between them
 - `messages.py`      which messages can be dropped because they have no effect any more

@@ -6,7 +6,7 @@
 - A read includes everything that was committed before it started (thesis 6.4).
 """
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from raftpi.raft.invariants import InvariantError
 from raftpi.raft.log import LogEntry
@@ -21,12 +21,10 @@ from raftpi.raft.messages import (
 )
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
-
-if TYPE_CHECKING:
-    from raftpi.verification.search.replica import DiskContents
+from raftpi.verification.search.disk_contents import DiskContents
 
 
-def check_promise(message: Message, disk: "DiskContents") -> None:
+def check_promise(message: Message, disk: DiskContents) -> None:
     """Compare a message with its sender's disk. Raises InvariantError if it promises too much."""
     hard_state = disk.hard_state
     if isinstance(message, RequestPreVote) or (
@@ -48,13 +46,13 @@ def check_promise(message: Message, disk: "DiskContents") -> None:
         _check_held(message, message.snapshot_index, disk)
 
 
-def _check_vote(message: Message, candidate: int, disk: "DiskContents") -> None:
+def _check_vote(message: Message, candidate: int, disk: DiskContents) -> None:
     hard_state = disk.hard_state
     if hard_state.term == message.term and hard_state.voted_for != candidate:
         raise _violation(message, f"is a vote for {candidate}, and the disk has {hard_state}")
 
 
-def _check_held(message: Message, index: int, disk: "DiskContents") -> None:
+def _check_held(message: Message, index: int, disk: DiskContents) -> None:
     if disk.last_index < index:
         raise _violation(
             message, f"vouches for entry {index}, and the disk ends at {disk.last_index}"

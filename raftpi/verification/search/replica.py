@@ -31,12 +31,13 @@ from raftpi.raft.events import (
     WriteRefused,
     Writing,
 )
-from raftpi.raft.log import LogEntry, SnapshotMeta
+from raftpi.raft.log import SnapshotMeta
 from raftpi.raft.messages import Message, RequestPreVote, RequestVote
 from raftpi.raft.raft import Raft
-from raftpi.raft.ready import Batch, HardState, ReadReady, Role
+from raftpi.raft.ready import Batch, ReadReady, Role
 from raftpi.raft.state import NO_PROBE, Limits, ProgressState, ReplicaState
 from raftpi.verification.search import checks, first_release
+from raftpi.verification.search.disk_contents import DiskContents
 
 NOW_US = 1_000_000_000
 LONG_AGO_US = NOW_US - 100_000_000
@@ -54,37 +55,6 @@ class ShortestTimeout:
     def random(self) -> float:
         """Return the lowest number."""
         return 0.0
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DiskContents:
-    """What is on disk: the entries after `snapshot`, which the log names, and the hard state."""
-
-    hard_state: HardState
-    entries: tuple[LogEntry, ...]
-    snapshot: SnapshotMeta | None = None
-
-    def written(self, batch: Batch) -> "DiskContents":
-        """Return the disk after this batch was written, by the rules of `Batch`."""
-        entries, snapshot = self.entries, self.snapshot
-        if batch.snapshot is not None:
-            snapshot = batch.snapshot
-            matches = any(
-                one.index == snapshot.index and one.term == snapshot.term for one in entries
-            )
-            entries = tuple([one for one in entries if matches and one.index > snapshot.index])
-        if batch.entries:
-            first_index = batch.entries[0].index
-            entries = tuple([one for one in entries if one.index < first_index]) + batch.entries
-        hard_state = batch.hard_state if batch.hard_state is not None else self.hard_state
-        return DiskContents(hard_state=hard_state, entries=entries, snapshot=snapshot)
-
-    @property
-    def last_index(self) -> int:
-        """The last index of the log on disk."""
-        if self.entries:
-            return self.entries[-1].index
-        return self.snapshot.index if self.snapshot is not None else 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

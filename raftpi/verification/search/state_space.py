@@ -21,6 +21,7 @@ from raftpi.raft.state import ReplicaState
 from raftpi.verification.search import checks
 from raftpi.verification.search.actions import AUTOMATIC, possible_actions
 from raftpi.verification.search.budget import UNLIMITED, Budget
+from raftpi.verification.search.disk_contents import DiskContents
 from raftpi.verification.search.messages import (
     is_already_handled,
     is_answer,
@@ -31,7 +32,6 @@ from raftpi.verification.search.messages import (
 )
 from raftpi.verification.search.replica import (
     Action,
-    DiskContents,
     Replica,
     ReplicaStep,
     Rules,
