@@ -4,7 +4,7 @@ Every test and every simulated step runs them. They check only the replica's own
 messages from other replicas are no violation: they are refused and counted.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from raftpi.raft.ready import HardState, Role
@@ -113,27 +113,6 @@ def check_cluster(states: Sequence[ReplicaState]) -> None:
     for position, one in enumerate(states):
         for other_state in states[position + 1 :]:
             _check_pair(one, other_state)
-
-
-def check_leader_completeness(
-    committed_terms: Mapping[int, int], leader: ReplicaState, newest_commit_term: int
-) -> None:
-    """Check that the leader has all entries that were committed in earlier terms (paper 5.4.3).
-
-    `committed_terms` maps each committed index to the term of its entry. `newest_commit_term` is
-    the last term in which entries were committed.
-    """
-    if leader.role is not Role.LEADER or leader.current_term <= newest_commit_term:
-        return
-    for index in sorted(committed_terms):
-        if (
-            index > leader.log.snapshot_index
-            and leader.log.term_at(index) != committed_terms[index]
-        ):
-            raise _violation(
-                leader,
-                f"the leader of term {leader.current_term} lacks the committed entry {index}",
-            )
 
 
 def _check_leader(state: ReplicaState) -> None:

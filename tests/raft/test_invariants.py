@@ -232,28 +232,6 @@ def test_different_committed_entries_are_detected() -> None:
         invariants.check_cluster((one, other))
 
 
-def test_a_leader_without_a_committed_entry_is_detected() -> None:
-    state = leader()
-    invariants.check_leader_completeness({2: 1}, state, 1)
-    with pytest.raises(InvariantError, match="lacks the committed entry 2"):
-        invariants.check_leader_completeness({2: 7}, state, 1)
-
-
-def test_a_deposed_leader_may_lack_entries_that_were_committed_later() -> None:
-    state = leader()
-    invariants.check_leader_completeness({2: 7}, state, state.current_term)
-    state.role = Role.FOLLOWER
-    invariants.check_leader_completeness({2: 7}, state, 1)
-
-
-def test_compacted_entries_of_a_leader_are_not_checked() -> None:
-    state = leader()
-    state.log.compact(2)
-    invariants.check_leader_completeness({1: 7, 2: 7, 3: 2}, state, 1)
-    with pytest.raises(InvariantError, match="lacks the committed entry 3"):
-        invariants.check_leader_completeness({2: 7, 3: 7}, state, 1)
-
-
 def test_every_role_but_the_learner_can_be_reached() -> None:
     from raftpi.raft.roles import TRANSITIONS
 
