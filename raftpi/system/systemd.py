@@ -2,7 +2,7 @@
 
 `Journal` writes one line per event, to systemd's journal or to standard error. `SystemdNotifier`
 tells systemd when the daemon is ready, reloading or stopping, what it is doing, and that it is
-alive (the watchdog, sd_watchdog_enabled(3)). `open_watchdog` is a simpler version for the LED
+alive (the watchdog, sd_watchdog_enabled(3)). `open_watchdog` wraps it for the LED
 service and the gateway. Without systemd, for example on a laptop, nothing is sent.
 """
 
@@ -12,8 +12,8 @@ import socket
 import sys
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 LEVELS = {"info": logging.INFO, "warning": logging.WARNING, "error": logging.ERROR}
 # The priorities of syslog(3).
@@ -132,27 +132,35 @@ class SystemdNotifier:
     Invariant: only `ping_if_due` and `ready` send watchdog pings, so a loop that hangs sends none.
     """
 
-    def __init__(self, notify: Notify | None, watchdog_us: int | None, warn: Warn) -> None:
+    def __init__(
+        self,
+        notify: Notify | None,
+        watchdog_us: int | None,
+        warn: Warn,
+        ping_count: int = PINGS_PER_INTERVAL,
+    ) -> None:
         """Take a function that sends lines of sd_notify(3), or None without systemd.
 
         It raises OSError if systemd cannot be reached.
 
         `watchdog_us` is the time after which systemd kills a process without pings, or None. `warn`
         is called once when systemd cannot be reached, and again only after it was reachable.
+        `ping_count` is the number of pings in `watchdog_us`.
         """
         self._notify = notify
-        self._interval_us = watchdog_us // PINGS_PER_INTERVAL if watchdog_us else None
+        self._watchdog_us = watchdog_us
+        self._interval_us = watchdog_us // ping_count if watchdog_us else None
         self._warn = warn
         self._next_ping_us: int | None = None
         self._status = ""
-        self._is_ready = False
+        self.is_ready = False
         self._is_failing = False
 
     def ready(self, now_us: int) -> None:
         """Report the end of the start. From now on the watchdog is active."""
-        self._is_ready = True
+        self.is_ready = True
         # `extend_watchdog` may have set a longer interval before a crash, so set it again.
-        interval_us = self._interval_us and self._interval_us * PINGS_PER_INTERVAL
+        interval_us = self._watchdog_us
         self._send(f"READY=1\nWATCHDOG_USEC={interval_us}" if interval_us else "READY=1")
         self._ping(now_us)
 
@@ -174,13 +182,13 @@ class SystemdNotifier:
 
     def reloading(self) -> None:
         """Report that the keys are being reloaded. `reloaded` must follow."""
-        if self._is_ready:
+        if self.is_ready:
             # systemd compares this with its own CLOCK_MONOTONIC: sd_notify(3).
             self._send(f"RELOADING=1\nMONOTONIC_USEC={time.monotonic_ns() // 1000}")
 
     def reloaded(self) -> None:
         """Report the end of the reload, whether or not it was successful."""
-        if self._is_ready:
+        if self.is_ready:
             self._send("READY=1")
 
     def stopping(self) -> None:
@@ -278,31 +286,17 @@ def open_watchdog(environment: Mapping[str, str], process_id: int) -> Callable[[
     nothing else to report.
     """
     address = environment.get("NOTIFY_SOCKET", "")
-    if not address:
-        return lambda now_us: None
-    interval_us = watchdog_us(environment, process_id=process_id) or 0
-    return _SimpleNotifier(address, interval_us // SIMPLE_PINGS_PER_INTERVAL).ping_if_due
+    notifier = SystemdNotifier(
+        partial(send_datagram, address) if address else None,
+        watchdog_us(environment, process_id=process_id) if address else None,
+        warn=lambda text: None,  # systemd may be re-executing itself; the next ping comes soon
+        ping_count=SIMPLE_PINGS_PER_INTERVAL,
+    )
 
+    def ping_if_due(now_us: int) -> int | None:
+        if not notifier.is_ready:
+            notifier.ready(now_us)
+        notifier.ping_if_due(now_us)
+        return notifier.next_deadline_us()
 
-class _SimpleNotifier:
-    def __init__(self, address: str, period_us: int) -> None:
-        self._address = address
-        self._period_us = period_us
-        self._next_us: int | None = None
-        self._is_ready = False
-
-    def ping_if_due(self, now_us: int) -> int | None:
-        """Report the start once, then send a ping whenever one is due. Return when the next is."""
-        if not self._is_ready:
-            self._is_ready = True
-            self._send("READY=1")
-            self._next_us = now_us if self._period_us else None
-        if self._next_us is not None and now_us >= self._next_us:
-            self._send("WATCHDOG=1")
-            self._next_us = now_us + self._period_us
-        return self._next_us
-
-    def _send(self, line: str) -> None:
-        # systemd may be re-executing itself, so an error is ignored. The next ping comes soon.
-        with suppress(OSError):
-            send_datagram(self._address, line)
+    return ping_if_due

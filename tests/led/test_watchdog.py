@@ -23,7 +23,8 @@ def test_ready_is_sent_once_and_the_watchdog_is_notified_three_times_per_interva
         }
         progress = open_watchdog(environment, 7)
         assert progress(10) == 1_000_010
-        assert [systemd.recv(100), systemd.recv(100)] == [b"READY=1", b"WATCHDOG=1"]
+        assert systemd.recv(100) == b"READY=1\nWATCHDOG_USEC=3000000"
+        assert systemd.recv(100) == b"WATCHDOG=1"
         assert progress(999_999) == 1_000_010
         assert progress(1_000_010) == 2_000_010
         assert systemd.recv(100) == b"WATCHDOG=1"
