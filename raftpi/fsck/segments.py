@@ -26,6 +26,7 @@ from raftpi.storage.directory import (
     make_file_header,
 )
 from raftpi.storage.disk import SECTOR_BYTES, Disk
+from raftpi.storage.recovery import check_segment_owner
 from raftpi.storage.wal_format import (
     HEADER_BYTES,
     IN_DOUBT,
@@ -516,7 +517,7 @@ class _LogInspection:
         standing = FileUse.COUNTS if self._is_certain else FileUse.UNKNOWN
         try:
             header = read_damaged_header(data[:SECTOR_BYTES], marks)
-            _check_owner(header, generation, self._replica_id, self._cluster_id)
+            check_segment_owner(header, generation, self._replica_id or None, self._cluster_id)
         except DamageFound as found:
             self._lose_track()
             survey = None
@@ -541,23 +542,6 @@ class _LogInspection:
         self._expected = None
         self._stated_end = None
         self._is_certain = False
-
-
-def _check_owner(header: SegmentHeader, generation: int, replica_id: int, cluster_id: int) -> None:
-    """Raise DamageFound if the segment does not belong here, as recovery does."""
-    if replica_id not in (0, header.replica_id):
-        raise _foreign(f"the segment belongs to replica {header.replica_id:016x}")
-    if cluster_id not in (0, header.cluster_id):
-        raise _foreign(f"the segment belongs to cluster {header.cluster_id:016x}")
-    if header.generation != generation or header.previous_generation >= generation:
-        raise _foreign(
-            f"the segment header states generation {header.generation} after "
-            f"{header.previous_generation}, but the file name {generation}"
-        )
-
-
-def _foreign(text: str) -> DamageFound:
-    return DamageFound(DamageKind.FOREIGN, 0, text)
 
 
 def _report(

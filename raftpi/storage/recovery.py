@@ -337,26 +337,9 @@ class _Recovery:
     def _read_header(self, generation: int) -> SegmentHeader:
         self._path = self._directory.segment_path(generation)
         header = read_segment_header(self._disk.read(self._path, 0, SECTOR_BYTES))
-        if header.replica_id != self._identity.replica_id:
-            raise _foreign(
-                f"the segment belongs to replica {header.replica_id:016x}, "
-                f"but the directory to {self._identity.replica_id:016x}"
-            )
-        if self._identity.cluster_id not in (0, header.cluster_id):
-            raise _foreign(
-                f"the segment belongs to cluster {header.cluster_id:016x}, "
-                f"but the directory to {self._identity.cluster_id:016x}"
-            )
-        if header.generation != generation:
-            raise _foreign(
-                f"the segment header states generation {header.generation}, "
-                f"but the file name {generation}"
-            )
-        if header.previous_generation >= generation:
-            raise _foreign(
-                f"the segment header states that generation {header.previous_generation} comes "
-                f"before {generation}"
-            )
+        check_segment_owner(
+            header, generation, self._identity.replica_id, self._identity.cluster_id
+        )
         return header
 
     def _add_segment(self, header: SegmentHeader, later: SegmentHeader | None) -> None:
@@ -418,6 +401,35 @@ class _Recovery:
                 replay.end.segment_starts.pop()
             replay.end.begin_segment(self._generation)
         replay.add_batch(batch, records)
+
+
+def check_segment_owner(
+    header: SegmentHeader, generation: int, replica_id: int | None, cluster_id: int
+) -> None:
+    """Raise DamageFound if the segment belongs to another directory, or under another name.
+
+    `generation` is that of the file name. `replica_id` is None and `cluster_id` 0 if it is unknown.
+    """
+    if replica_id not in (None, header.replica_id):
+        raise _foreign(
+            f"the segment belongs to replica {header.replica_id:016x}, "
+            f"but the directory to {replica_id:016x}"
+        )
+    if cluster_id not in (0, header.cluster_id):
+        raise _foreign(
+            f"the segment belongs to cluster {header.cluster_id:016x}, "
+            f"but the directory to {cluster_id:016x}"
+        )
+    if header.generation != generation:
+        raise _foreign(
+            f"the segment header states generation {header.generation}, "
+            f"but the file name {generation}"
+        )
+    if header.previous_generation >= generation:
+        raise _foreign(
+            f"the segment header states that generation {header.previous_generation} comes "
+            f"before {generation}"
+        )
 
 
 def _foreign(text: str) -> DamageFound:
