@@ -4,9 +4,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
+from raftpi.command import Item
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL
 from raftpi.errors import RaftpiError
 from raftpi.fsck.held_state import HeldState, read_held_state
+from raftpi.kv.first_state import LastingState
 from raftpi.storage.directory import DataDirectory
 from raftpi.storage.disk import Disk
 
@@ -23,6 +25,15 @@ class Bounds:
     min_revision: int = 0
     longest_ttl_ms: int = 0
     level: int = FIRST_LEVEL
+
+    def state_with(self, items: Iterable[Item]) -> LastingState:
+        """Return the state with which a new cluster begins: these keys, within these bounds."""
+        return LastingState(
+            items=items,
+            revision=self.min_revision,
+            level=self.level,
+            longest_ttl_ms=self.longest_ttl_ms,
+        )
 
 
 def operator_bounds(min_revision: int = 0, longest_ttl_ms: int = 0) -> Bounds:

@@ -7,7 +7,6 @@ from raftpi.client.known_nodes import match_name
 from raftpi.errors import DamagedData, RaftpiError, Refused
 from raftpi.fsck.held_state import HeldState
 from raftpi.health.leader import leader_with_quorum
-from raftpi.kv.first_state import LastingState
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.failed_entry import BEFORE_FAILED_ENTRY
 from raftpi.raft.configuration import majority
@@ -132,12 +131,7 @@ def recover_cluster(
         target.data,
         node_id=target.node_id,
         name=target.name,
-        state=LastingState(
-            items=machine.lasting_items(),
-            revision=known.min_revision,
-            level=known.level,
-            longest_ttl_ms=known.longest_ttl_ms,
-        ),
+        state=known.state_with(machine.lasting_items()),
         before=best.configuration,
         term=max(held.term for held in survey.held),
         new_id=new_id,

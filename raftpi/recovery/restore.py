@@ -6,7 +6,6 @@ from dataclasses import replace
 from raftpi.command import Item
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import NewerVersion, Refused
-from raftpi.kv.first_state import LastingState
 from raftpi.kv.store import item_bytes
 from raftpi.node.events import megabytes
 from raftpi.raft.configuration import Configuration
@@ -65,12 +64,7 @@ def restore_backup(
         target.data,
         node_id=target.node_id,
         name=target.name,
-        state=LastingState(
-            items=_within(items, limit_bytes, target.name) if limit_bytes else items,
-            revision=known.min_revision,
-            level=known.level,
-            longest_ttl_ms=known.longest_ttl_ms,
-        ),
+        state=known.state_with(_within(items, limit_bytes, target.name) if limit_bytes else items),
         before=replace(settings, cluster_id=header.cluster_id, members=(), replaced_clusters=()),
         term=max(1, header.term),
         new_id=new_id,
