@@ -493,30 +493,3 @@ SECTIONS: tuple[str, ...] = tuple(dict.fromkeys(key.section for key in KEYS))
 def keys_of(section: str) -> dict[str, ConfigKey]:
     """Return the settings of a section by name."""
     return {key.name: key for key in KEYS if key.section == section}
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class KeyDescription:
-    """One row of docs/CONFIGURATION.md. The setting is required if `default` is ""."""
-
-    section: str
-    name: str
-    type: str
-    default: str
-    allowed: str
-    doc: str
-
-
-def describe_keys() -> list[KeyDescription]:
-    """Return a row for every setting, for the documentation."""
-    return [
-        KeyDescription(
-            section=f"[[{key.section}]]" if key.section == MEMBER_SECTION else f"[{key.section}]",
-            name=key.name,
-            type=key.kind.value,
-            default="" if key.default is None else shown(key.default),
-            allowed=key.allowed(),
-            doc=key.doc,
-        )
-        for key in KEYS
-    ]

@@ -4,7 +4,6 @@ The daemons are processes of their own and continue when this process ends. Each
 HTTP gateway, a further process that also survives the end of its daemon.
 """
 
-import shutil
 import signal
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -29,7 +28,6 @@ from raftpi.local_cluster.files import (
 )
 from raftpi.local_cluster.processes import (
     WEB,
-    ClusterMismatch,
     DaemonDied,
     PortInUse,
     last_lines,
@@ -381,16 +379,6 @@ class LocalCluster:
     def resume(self, node_id: int) -> bool:
         """Send SIGCONT after `pause`; return False if the daemon does not run."""
         return self._send(node_id, signal.SIGCONT)
-
-    def delete_data(self, node_id: int) -> None:
-        """Delete the data directory of this node. Raises ClusterMismatch while it runs."""
-        if self.is_running(node_id):
-            raise ClusterMismatch(
-                f"{self.node(node_id).name} is running; stop it before you delete its data"
-            )
-        data = self.home(node_id) / files.DATA_NAME
-        if data.exists():
-            shutil.rmtree(data)
 
     def clean(self, limit_s: float = STOP_LIMIT_S) -> tuple[Path, ...]:
         """Stop all nodes and delete their files; return the files that belong to something else."""

@@ -122,10 +122,6 @@ class SnapshotMaker:
         self._is_requested = False
         self._lacks_space = False
 
-    @property
-    def is_making(self) -> bool:
-        return self._view is not None
-
     def applied(self, entry_count: int, size_bytes: int) -> None:
         """Count applied entries."""
         self._entry_count += entry_count

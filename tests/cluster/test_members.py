@@ -9,6 +9,7 @@ from raftpi.cli.main import main
 from raftpi.client import Client
 from raftpi.errors import Refused
 from raftpi.local_cluster.cluster import LocalCluster
+from tests.cluster.data_loss import delete_data
 from tests.cluster.waiting import status_of, wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
@@ -24,7 +25,7 @@ def raftpi(cluster: LocalCluster, *words: str) -> int:
 def begin_anew(cluster: LocalCluster, node_id: int) -> None:
     """Delete a node's data directory and start its daemon again."""
     cluster.kill(node_id)
-    cluster.delete_data(node_id)
+    delete_data(cluster, node_id)
     cluster.start_node(node_id)
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster, StopResult
+from tests.cluster.data_loss import delete_data
 from tests.cluster.waiting import status_of, wait_until, wait_until_whole
 from tests.cluster.workload import Workload
 
@@ -34,7 +35,7 @@ def test_a_member_with_an_empty_directory_does_not_vote(
     with Client(three.endpoints()) as client:
         client.put("before", "1")
         three.stop(forgetful)
-        three.delete_data(forgetful)
+        delete_data(three, forgetful)
         three.start_node(forgetful)
 
         def says_so() -> bool:

@@ -11,6 +11,7 @@ from raftpi.cli.main import main
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.local_cluster.processes import DaemonDied
+from tests.cluster.data_loss import delete_data
 from tests.cluster.waiting import status_of, wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
@@ -181,7 +182,7 @@ def test_an_interrupted_rejoin_continues_when_it_is_run_again(
 def test_a_node_with_an_empty_directory_can_rejoin(three: LocalCluster) -> None:
     ill, _ = followers(three)
     three.kill(ill)
-    three.delete_data(ill)
+    delete_data(three, ill)
     assert rejoin(three, ill, "--start") == 0
     status = status_of(three, ill)
     assert status is not None
@@ -193,7 +194,7 @@ def test_member_replace_waits_for_a_node_that_was_just_started(
 ) -> None:
     ill, _ = followers(three)
     three.kill(ill)
-    three.delete_data(ill)
+    delete_data(three, ill)
     three.spawn(ill)
     endpoints = ",".join(three.endpoints())
     words = ["member", "replace", f"pi{ill}", "--endpoints", endpoints, "--timeout", "15"]

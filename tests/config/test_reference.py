@@ -1,8 +1,7 @@
 """docs/CONFIGURATION.md lists the settings that the program checks, and its example is valid."""
 
 from raftpi.config.file import check_text
-from raftpi.config.schema import describe_keys
-from tests.docs.config_reference import EXAMPLE, PAGE, reference
+from tests.docs.config_reference import EXAMPLE, PAGE, describe_keys, reference
 
 
 def test_the_page_is_up_to_date() -> None:

@@ -5,7 +5,8 @@ from dataclasses import fields
 import pytest
 
 from raftpi.config import file as config
-from raftpi.config.schema import KEYS, ConfigKey, describe_keys, keys_of, shown
+from raftpi.config.schema import KEYS, ConfigKey, keys_of, shown
+from tests.docs.config_reference import describe_keys
 
 DATACLASSES = {
     "node": config.NodeSection,

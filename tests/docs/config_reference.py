@@ -4,9 +4,10 @@
 the page is up to date, and that raftpi accepts the example.
 """
 
+from dataclasses import dataclass
 from pathlib import Path
 
-from raftpi.config.schema import KeyDescription, describe_keys
+from raftpi.config.schema import KEYS, MEMBER_SECTION, shown
 
 PAGE = Path(__file__).parents[2] / "docs" / "CONFIGURATION.md"
 
@@ -97,7 +98,7 @@ A cluster of three boards with keys, a dashboard and a status LED:
 {EXAMPLE}```
 """
 
-PATTERNS = next(key.allowed for key in describe_keys() if key.name == "follower")
+PATTERNS = next(key.allowed() for key in KEYS if key.name == "follower")
 
 # What the page says once, and not in every row.
 SHORT_FORMS = {
@@ -121,6 +122,33 @@ SECTION_NOTES = {
     "except if its `/etc/hosts` contains one for this name. (127.0.0.1, 127.0.1.1 and ::1 do not "
     "count: Debian writes them for the own name of a board.)",
 }
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyDescription:
+    """One row of docs/CONFIGURATION.md. The setting is required if `default` is ""."""
+
+    section: str
+    name: str
+    type: str
+    default: str
+    allowed: str
+    doc: str
+
+
+def describe_keys() -> list[KeyDescription]:
+    """Return a row for every setting, for the documentation."""
+    return [
+        KeyDescription(
+            section=f"[[{key.section}]]" if key.section == MEMBER_SECTION else f"[{key.section}]",
+            name=key.name,
+            type=key.kind.value,
+            default="" if key.default is None else shown(key.default),
+            allowed=key.allowed(),
+            doc=key.doc,
+        )
+        for key in KEYS
+    ]
 
 
 def reference() -> str:

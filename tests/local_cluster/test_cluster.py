@@ -295,18 +295,6 @@ def test_an_unknown_node_is_refused_with_the_known_ones(cluster: LocalCluster) -
         cluster.kill(9)
 
 
-def test_only_the_data_of_a_stopped_node_can_be_deleted(cluster: LocalCluster) -> None:
-    cluster.start(10)
-    with pytest.raises(ClusterMismatch, match="pi1 is running"):
-        cluster.delete_data(1)
-    cluster.kill(1)
-    kept = Path(cluster.node(1).data) / "segment"
-    kept.write_text("memory")
-    cluster.delete_data(1)
-    assert not kept.exists()
-    assert cluster.start_node(1, 10) is True
-
-
 def test_clean_stops_all_and_leaves_nothing(cluster: LocalCluster) -> None:
     cluster.start(10)
     (Path(cluster.node(1).data) / "segment").write_text("x")

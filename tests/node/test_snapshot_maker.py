@@ -91,8 +91,9 @@ def test_each_block_is_made_after_the_previous_one_was_written() -> None:
     ]
     assert snapshot == META
     assert machine.views[0].is_closed
-    assert not maker.is_making
     assert not maker.is_due()
+    maker.request()
+    assert maker.is_due()
 
 
 def test_an_abandoned_snapshot_is_discarded_before_the_next_one_begins() -> None:

@@ -4,13 +4,40 @@ import json
 
 import pytest
 
-from raftpi.verification.search.exhaustive import search
-from raftpi.verification.search.recording import lines, path_of, record
+from raftpi.verification.recording import Document
+from raftpi.verification.search.exhaustive import EventPath, search
+from raftpi.verification.search.recording import (
+    _cause,
+    _describe_cause,
+    _sent_messages,
+    lines,
+    record,
+)
 from raftpi.verification.search.scenarios import SCENARIOS
 from raftpi.verification.search.shorten import replay
-from raftpi.verification.search.state_space import StateSpace
+from raftpi.verification.search.state_space import ClusterState, StateSpace
 from tests.recording_reader import final_state
 from tests.search import bugs
+
+
+def path_of(space: StateSpace, start: ClusterState, document: Document) -> EventPath:
+    """Return the recorded path. Raises ValueError if one of its steps is not possible here."""
+    cluster = start
+    path: EventPath = []
+    messages = _sent_messages(document)
+    for number, step in enumerate(document["steps"][1:], 1):
+        cause = {name: step[name] for name in ("node", "event", "fault") if name in step}
+        if "received" in step:
+            cause["received"] = messages[step["received"]] | {"id": 0}
+        for position, event in space.events(cluster):
+            if _cause(space, position, event) == cause:
+                break
+        else:
+            raise ValueError(f"step {number} is not possible: {_describe_cause(step, messages)}")
+        path.append((position, event))
+        after, _ = space.apply(cluster, position, event)
+        cluster = after if after is not None else cluster
+    return path
 
 
 def test_a_recording_leads_to_the_same_fault_again(monkeypatch: pytest.MonkeyPatch) -> None:

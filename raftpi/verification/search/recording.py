@@ -65,26 +65,6 @@ def _describe_cause(step: Document, messages: dict[int, Document]) -> str:
     return f"{node}: {text}" if node else text
 
 
-def path_of(space: StateSpace, start: ClusterState, document: Document) -> EventPath:
-    """Return the recorded path. Raises ValueError if one of its steps is not possible here."""
-    cluster = start
-    path: EventPath = []
-    messages = _sent_messages(document)
-    for number, step in enumerate(document["steps"][1:], 1):
-        cause = {name: step[name] for name in ("node", "event", "fault") if name in step}
-        if "received" in step:
-            cause["received"] = messages[step["received"]] | {"id": 0}
-        for position, event in space.events(cluster):
-            if _cause(space, position, event) == cause:
-                break
-        else:
-            raise ValueError(f"step {number} is not possible: {_describe_cause(step, messages)}")
-        path.append((position, event))
-        after, _ = space.apply(cluster, position, event)
-        cluster = after if after is not None else cluster
-    return path
-
-
 def _sent_messages(document: Document) -> dict[int, Document]:
     sent = [message for step in document["steps"] for message in step.get("sent", ())]
     return {message["id"]: message for message in sent}
