@@ -66,7 +66,7 @@ def _run(words: list[str]) -> int:
         arguments = parse(words)
         # Not every `--json` is ours: `raftpi lock NAME COMMAND --json`.
         as_json = getattr(arguments, "json", as_json)
-        return arguments.run(arguments)  # type: ignore[no-any-return]  # set by arguments.py
+        return arguments.run(arguments)  # type: ignore[no-any-return]  # set in arguments/
     except SystemExit as finished:
         # argparse has printed the help or the version.
         return finished.code if isinstance(finished.code, int) else 0

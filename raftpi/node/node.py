@@ -97,11 +97,11 @@ class Node:
 
         `machine` holds the state of `snapshot`, and `entries` begin after it. `priorities` maps the
         ids of all configured nodes to their priority for leadership (see `members.LeaderPriority`).
-        A snapshot is made
-        after `snapshot_entry_count` entries or `snapshot_log_bytes`. All files are read back and
-        verified once in `scrub_pass_us`, or never if that is 0. `data_limit_bytes` is how much data
-        fits into the memory of this node, or 0 for no limit. `feature_level` is the highest level
-        that this node knows and announces, see `feature_level.py`.
+        A snapshot is made after `snapshot_entry_count` entries or `snapshot_log_bytes`. All files
+        are read back and verified once in `scrub_pass_us`, or never if that is 0.
+        `data_limit_bytes` is how much data fits into the memory of this node, or 0 for no limit.
+        `feature_level` is the highest level that this node knows and announces, see
+        `feature_level.py`.
         """
         self.replica_id = replica_id
         self.node_id = node_id
