@@ -1,7 +1,16 @@
 """raftpi, a replicated key-value store for Raspberry Pi boards.
 
-Programs import `raftpi.client`. docs/ARCHITECTURE.md describes the other packages, and
-pyproject.toml says which of them may import which.
+Programs import `raftpi.client`, and from `command`, `coordination`, `errors` and `status`. All
+other modules are internal:
+
+- the algorithm: `raft`
+- a replica around it: `node`, with `kv` and `storage`
+- the processes of a board: `daemon`, `web` and `led`, with `transport` and `config`
+- the operator's tools: `cli`, with `doctor`, `fsck`, `recovery`, `chaos`, `demo`, `local_cluster`
+- the checks: `verification`
+- used by several of these: `formats`, `health` and `system`
+
+docs/ARCHITECTURE.md describes them, and pyproject.toml says which may import which.
 """
 
 __version__ = "0.2.0"
