@@ -216,3 +216,20 @@ def test_it_uses_the_connections_that_it_is_given(cluster: FakeCluster) -> None:
 
     asyncio.run(scenario())
     assert all(node.requests == [] for node in cluster.nodes.values())
+
+
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_new_connections_use_a_key_that_was_assigned(kind, monkeypatch) -> None:
+    key = object()
+
+    def connect(*arguments) -> None:
+        raise LookupError(f"key given: {key in arguments}")
+
+    monkeypatch.setattr("raftpi.client.pool.ClusterConnection", connect)
+    monkeypatch.setattr("raftpi.client.async_sockets.AsyncSockets", connect)
+    client = kind("127.0.0.1:1")
+    client.key = key
+    with pytest.raises(LookupError, match="key given: True"):
+        asyncio.run(client.get("a"))  # `Client` raises before `run` begins
+    if kind is Client:
+        client.close()
