@@ -61,9 +61,7 @@ SHELLS = {
 
 def completion(arguments: argparse.Namespace) -> int:
     """Print the script for a shell."""
-    from raftpi.cli.arguments import build
-
-    print_line(script(build(), arguments.shell).rstrip("\n"))
+    print_line(script(arguments.build(), arguments.shell).rstrip("\n"))
     return 0
 
 

@@ -8,9 +8,7 @@ from raftpi.cli.output import print_json, print_line
 
 def show(arguments: Namespace) -> int:
     """Print the help of a command, or of all."""
-    from raftpi.cli.arguments import parse
-
-    parse([*arguments.command, "--help"])  # ends with SystemExit
+    arguments.parse([*arguments.command, "--help"])  # ends with SystemExit
     return 0
 
 

@@ -190,7 +190,7 @@ def _print_entries_as_json(
     except RaftpiError as error:
         if not has_begun:
             raise
-        from raftpi.cli.main import error_document
+        from raftpi.cli.error_document import error_document
 
         print_line("]" + _end_of(error_document(error)))
         print_note(str(error))

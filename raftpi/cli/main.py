@@ -15,23 +15,6 @@ from raftpi.errors import ConfigurationError, RaftpiError
 INTERRUPTED = 130
 PIPE_CLOSED = 141
 
-# The field `error` of the JSON document that `--json` prints, by exit code.
-KINDS = {
-    1: "refused",
-    2: "usage",
-    3: "unknown",
-    4: "unavailable",
-    5: "lost",
-    10: "configuration",
-    11: "directory",
-    12: "damage",
-    13: "io",
-    14: "space",
-    15: "newer",
-    16: "keys",
-    17: "memory",
-}
-
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one subcommand and return its exit code (docs/OPERATIONS.md lists them)."""
@@ -104,6 +87,7 @@ def _report(error: RaftpiError, *, as_json: bool) -> int:
         print(f"  {line}", file=sys.stderr)
     print("raftpi: " + "\n".join(lines), file=sys.stderr)
     if as_json:
+        from raftpi.cli.error_document import error_document
         from raftpi.cli.output import print_json
 
         document = error_document(error) | ({"log": log} if log else {})
@@ -112,12 +96,6 @@ def _report(error: RaftpiError, *, as_json: bool) -> int:
         except OSError:
             _discard_output()
     return error.exit_code
-
-
-def error_document(error: RaftpiError) -> dict[str, object]:
-    """Return the JSON document for an error."""
-    kind = KINDS.get(error.exit_code, "refused")
-    return {"error": kind, "message": " ".join(str(error).split())}
 
 
 def _wants_json(words: list[str]) -> bool:

@@ -166,6 +166,8 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     values = {**DEFAULTS, **vars(parse_words(parser, words))}
     if name in NODE_COMMANDS and not values.get("check") and not is_linux():
         raise needs_linux()
+    if name in ("help", "completion"):  # they describe the commands, and cannot import this module
+        values |= {"parse": parse, "build": build}
     return argparse.Namespace(**values)
 
 
