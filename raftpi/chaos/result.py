@@ -10,6 +10,8 @@ from html import escape
 from itertools import pairwise
 from typing import Any
 
+from raftpi.formats.units import shown_duration
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RogueResult:
@@ -198,8 +200,8 @@ def _draw_figures(verdict: Mapping[str, Any] | None) -> list[str]:
         return []
     lost = verdict["lost_count"]
     facts = [
-        (_format_duration(verdict["leaderless_ms"]), "without a leader"),
-        (_format_duration(verdict["longest_gap_ms"]), "longest gap between writes"),
+        (shown_duration(1000 * verdict["leaderless_ms"]), "without a leader"),
+        (shown_duration(1000 * verdict["longest_gap_ms"]), "longest gap between writes"),
         (f"{verdict['acknowledged_count']}", "confirmed writes"),
         ("?" if lost < 0 else f"{lost}", "lost writes"),
         (verdict["linearizable"], "linearizable"),
@@ -247,7 +249,7 @@ def _draw_timeline(line: Mapping[str, Any], x: Callable[[int], float]) -> list[s
                 left, _WRITES_TOP, max(2, right - left), _BASELINE - _WRITES_TOP, _RED, opacity=0.35
             )
         )
-        span = _format_duration(gap["until_ms"] - gap["from_ms"])
+        span = shown_duration(1000 * (gap["until_ms"] - gap["from_ms"]))
         parts.append(_text(left, _WRITES_TOP - 5, 16, _RED, f"{span} without a write", weight=700))
     parts.append(_box(_LEFT, _BASELINE, _RIGHT - _LEFT, 1, _PALE))
     step_s = max(1, line["length_ms"] // 12_000)
@@ -304,10 +306,6 @@ def _wrap_text(text: str) -> list[str]:
             rows.append("")
         rows[-1] += f" {word}" if rows[-1] else word
     return rows
-
-
-def _format_duration(duration_ms: int) -> str:
-    return f"{duration_ms} ms" if duration_ms < 1000 else f"{duration_ms / 1000:.1f} s"
 
 
 def _box(x: float, y: float, width: float, height: float, color: str, opacity: float = 1) -> str:

@@ -12,13 +12,14 @@ from typing import IO, TYPE_CHECKING, Protocol
 
 from raftpi.cli.connection import connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
-from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown_bytes
+from raftpi.cli.output import counted_keys, print_json, print_line, print_note
 from raftpi.cli.output_file import naming, open_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import BOARD_CONFIG
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
+from raftpi.formats.units import shown_bytes
 from raftpi.recovery.backup_file import (
     BackupHeader,
     KeyFile,

@@ -12,6 +12,7 @@ from raftpi.cli.output import columns, print_json, print_line
 from raftpi.client.known_nodes import match_name
 from raftpi.errors import Refused, Timeout
 from raftpi.formats.fixed_texts import NOT_ANNOUNCED
+from raftpi.formats.units import shown_duration
 from raftpi.health.leader import newest_leader
 from raftpi.system import clock
 
@@ -182,7 +183,7 @@ def members_of(statuses: "Sequence[NodeStatus]") -> list[dict[str, object]]:
 
 
 def _ago(heard_us: int) -> str:
-    return "now" if heard_us < 1_000_000 else f"{heard_us // 1_000_000} s ago"
+    return "now" if heard_us < 1_000_000 else f"{shown_duration(heard_us, decimals=0)} ago"
 
 
 # --- raftpi transfer ------------------------------------------------------------------------

@@ -6,10 +6,11 @@ from contextlib import contextmanager
 from random import SystemRandom
 from typing import TYPE_CHECKING
 
-from raftpi.cli.output import counted_keys, print_json, print_line, shown_duration
+from raftpi.cli.output import counted_keys, print_json, print_line
 from raftpi.cli.target import ConfiguredTarget, as_owner, start_daemon
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL
 from raftpi.errors import DirectoryRefused, UsageError
+from raftpi.formats.units import shown_duration
 from raftpi.kv.validation import TTL_LIMIT_MS
 from raftpi.recovery.bounds import Bounds, operator_bounds
 from raftpi.recovery.new_cluster import NewCluster

@@ -1,14 +1,10 @@
-"""What the command prints: JSON, aligned columns, raw bytes, durations and sizes."""
+"""What the command prints: JSON, aligned columns, and raw bytes."""
 
 import codecs
 import os
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-
-_SIZE_STEP = 1000
-_SIZE_UNITS = ("B", "KB", "MB", "GB", "TB")
-
 
 # For terminals that cannot show these characters. Others are printed as \\xNN or \\uNNNN.
 _REPLACEMENTS = {"µ": "u", "≤": "<", "…": "...", "→": "->"}
@@ -130,38 +126,14 @@ def counted_keys(count: int) -> str:
     return "1 key" if count == 1 else f"{count} keys"
 
 
-def shown_duration(duration_us: int) -> str:
-    """Return a duration in µs, ms, s, min, h or days, whichever fits."""
-    if duration_us < 1_000:
-        return f"{duration_us}µs"
-    if duration_us < 1_000_000:
-        return f"{duration_us / 1_000:.1f}ms"
-    seconds = duration_us / 1_000_000
-    if seconds < 120:
-        return f"{seconds:.1f}s"
-    if seconds < 7200:
-        return f"{seconds / 60:.0f}min"
-    if seconds < 48 * 3600:
-        return f"{seconds / 3600:.1f}h"
-    return f"{seconds / 86400:.1f}days"
-
-
 def shown_lock_pause(left_us: int) -> str:
     """Return why no lock is granted for this time, or "" if it is not above 0."""
     if left_us <= 0:
         return ""
+    from raftpi.formats.units import shown_duration
+
     return (
         f"after a restore or recovery no lock is granted for another {shown_duration(left_us)}, "
         "because programs may still trust those of the old cluster. If they are all stopped, run "
         "`raftpi locks --end-pause`"
     )
-
-
-def shown_bytes(size_bytes: int) -> str:
-    """Return a size in units of 1000 bytes, as on the label of an SD card."""
-    size = float(size_bytes)
-    for unit in _SIZE_UNITS[:-1]:
-        if size < _SIZE_STEP:
-            return f"{size:.0f}{unit}" if unit == "B" or size >= 100 else f"{size:.1f}{unit}"
-        size /= _SIZE_STEP
-    return f"{size:.1f}{_SIZE_UNITS[-1]}"

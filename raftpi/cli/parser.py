@@ -1,15 +1,12 @@
 """Parsers, common options and types of values for the arguments of the `raftpi` command."""
 
 import argparse
-import math
 import os
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from raftpi.errors import UsageError
 
-# Longer names first, because the others are their ends.
-UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 NARROWEST_COLUMNS, USUAL_COLUMNS, WIDEST_COLUMNS = 20, 80, 100
 
 # A function of raftpi.cli.run.
@@ -226,24 +223,24 @@ def seconds(text: str) -> float:
 
     Raises ArgumentTypeError.
     """
-    number, unit = text, "s"
-    for name in UNITS_S:
-        if text.endswith(name):
-            number, unit = text.removesuffix(name), name
-            break
-    try:
-        value = float(number) * UNITS_S[unit]
-    except ValueError:
-        value = math.nan
-    if not (math.isfinite(value) and value > 0):
-        hint = ": write a point, not a comma" if "," in text else ", like 5, 0.5 or 500ms"
-        raise argparse.ArgumentTypeError(f"must be a number of seconds above 0, not {text!r}{hint}")
-    return value
+    if value := seconds_or_0(text):
+        return value
+    raise _no_duration(text)
 
 
 def seconds_or_0(text: str) -> float:
     """Return a duration as `seconds` does, which may also be 0. Raises ArgumentTypeError."""
-    return 0.0 if text in ("0", "0s") else seconds(text)
+    from raftpi.formats.units import parse_duration_s
+
+    try:
+        return parse_duration_s(text)
+    except UsageError:
+        raise _no_duration(text) from None
+
+
+def _no_duration(text: str) -> argparse.ArgumentTypeError:
+    hint = ": write a point, not a comma" if "," in text else ", like 5, 0.5 or 500ms"
+    return argparse.ArgumentTypeError(f"must be a number of seconds above 0, not {text!r}{hint}")
 
 
 def whole(text: str) -> int:

@@ -10,15 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import ask_all, find
-from raftpi.cli.output import (
-    fitting_columns,
-    print_json,
-    print_line,
-    print_note,
-    shown_bytes,
-    shown_duration,
-    shown_lock_pause,
-)
+from raftpi.cli.output import fitting_columns, print_json, print_line, print_note, shown_lock_pause
 from raftpi.cli.parser import terminal_columns
 from raftpi.cli.upgrade import advice
 from raftpi.client.find_cluster import ClusterEndpoints, NodeEndpoint
@@ -32,6 +24,7 @@ from raftpi.formats.json_documents import (
     status_document,
     wear_document,
 )
+from raftpi.formats.units import one_word, shown_bytes, shown_duration
 from raftpi.health.leader import newest_leader
 from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.health.status_led import describe, led_state
@@ -285,19 +278,19 @@ def _role(status: NodeStatus) -> str:
 def _data(status: NodeStatus) -> str:
     """Return how much memory the data takes, and may take. Older nodes report neither."""
     if not status.data_limit_bytes:
-        return shown_bytes(status.data_bytes) if status.data_bytes else NONE
-    return f"{shown_bytes(status.data_bytes)}/{shown_bytes(status.data_limit_bytes)}"
+        return _size(status.data_bytes) if status.data_bytes else NONE
+    return f"{_size(status.data_bytes)}/{_size(status.data_limit_bytes)}"
 
 
 def _syncs(sync: SyncStatus) -> str:
     text = f"{_duration(sync.p50_us)}/{_duration(sync.p99_us)}" if sync.count else NONE
     if sync.pending_us <= STALLED_US:
         return text
-    return f"{text} stalled for {_duration(sync.pending_us)}"
+    return f"{text} stalled for {shown_duration(sync.pending_us)}"
 
 
 def _duration(duration_us: int | None) -> str:
-    return NONE if duration_us is None else shown_duration(duration_us)
+    return NONE if duration_us is None else one_word(shown_duration(duration_us))
 
 
 # --- disk wear ------------------------------------------------------------------------------
@@ -405,10 +398,10 @@ def _written(span: WearSpan) -> tuple[str, ...]:
     if not span.over_us:
         return (NONE,) * (len(WRITTEN_HEAD) - 2)
     return (
-        shown_duration(span.over_us),
-        shown_bytes(span.handed_bytes),
-        shown_bytes(span.page_bytes),
-        shown_bytes(span.kernel_bytes) if span.kernel_bytes >= 0 else NONE,
+        _duration(span.over_us),
+        _size(span.handed_bytes),
+        _size(span.page_bytes),
+        _size(span.kernel_bytes) if span.kernel_bytes >= 0 else NONE,
         _size(estimated_bytes(span, HOUR_US)),
         _size(estimated_bytes(span, DAY_US)),
         _quotient(span.page_bytes, span.acknowledged_bytes),
@@ -424,7 +417,7 @@ def _disk_row(status: NodeStatus) -> tuple[str, ...]:
     if count:
         p50_us, p99_us = sync.quantile_us(0.5) or 0, sync.quantile_us(0.99) or 0
         times_us = (p50_us, p99_us, sync.sum_us // count, sync.max_us)
-        p50, p99, mean, longest = map(shown_duration, times_us)
+        p50, p99, mean, longest = map(_duration, times_us)
         times = (f"≤{p50}", f"≤{p99}", mean, longest)
     now = f"writing for {shown_duration(sync.pending_us)}" if sync.pending_us else "idle"
     return (status.name, str(count), *times, now, _life(status.wear))
@@ -450,4 +443,4 @@ def _quotient(part: int, whole: int) -> str:
 
 
 def _size(size_bytes: int | None) -> str:
-    return NONE if size_bytes is None else shown_bytes(size_bytes)
+    return NONE if size_bytes is None else one_word(shown_bytes(size_bytes))

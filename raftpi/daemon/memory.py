@@ -11,7 +11,7 @@ import resource
 from pathlib import Path
 
 from raftpi.errors import NotEnoughMemory
-from raftpi.node.events import megabytes
+from raftpi.formats.units import shown_bytes
 
 # The part of the memory that the data may take if `store.limit_bytes` is not set.
 DATA_PART = 6
@@ -42,7 +42,7 @@ def check_start(data: Path) -> str:
     available_bytes = memory_bytes()
     if 100 * needed_bytes <= WARN_PERCENT * available_bytes:
         return ""
-    needed = f"loading the data takes about {megabytes(needed_bytes)} of memory"
+    needed = f"loading the data takes about {shown_bytes(needed_bytes)} of memory"
     # The kernel refuses more than memory and swap space together. Small writes take up to twice as
     # much space in the log as in memory.
     try:
@@ -50,7 +50,7 @@ def check_start(data: Path) -> str:
     except OSError as error:
         raise NotEnoughMemory(f"{needed}, and there is less: {WAY_OUT}") from error
     return (
-        f"{needed}, and there are {megabytes(available_bytes)}. If the kernel ends the daemon "
+        f"{needed}, and there are {shown_bytes(available_bytes)}. If the kernel ends the daemon "
         f"meanwhile: {WAY_OUT}"
     )
 

@@ -17,6 +17,7 @@ from raftpi.client.text_commands import (
 from raftpi.command import CompareAndSwap, Delete, Get, Item
 from raftpi.errors import ProtocolError, RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.formats.json_documents import HEARD_WITHIN_US, NodeView, empty_status
+from raftpi.formats.units import one_word, shown_duration
 from raftpi.health.status_led import CUT_OFF_TIMEOUT_COUNT, LedState, describe, glyph
 from raftpi.status import NodeStatus
 
@@ -359,8 +360,4 @@ def contacts_text(node: NodeDisplay) -> str:
 
 
 def _duration(peer: PeerContact) -> str:
-    if peer.us_ago < 0:
-        return "-"
-    if peer.us_ago < 1_000_000:
-        return f"{peer.us_ago // 1000}ms"
-    return f"{min(peer.us_ago // 1_000_000, 999)}s"
+    return "-" if peer.us_ago < 0 else one_word(shown_duration(peer.us_ago, decimals=0))

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from raftpi.doctor.finding import CheckResult, advice, ok, problem, unknown
+from raftpi.formats.units import shown_duration
 from raftpi.recovery.copies import copies_in, newest_age_s
 
 NAME = "backups"
@@ -30,7 +31,7 @@ def check_backups(directory: Path, cluster_id: int, now_s: float) -> CheckResult
             text = f"the copies in {directory} have dates in the future, so their age is unknown"
             return advice(NAME, text, f"check the clock, then: {MAKE_ONE}")
         return advice(NAME, f"{directory} has no copy of this cluster", MAKE_ONE)
-    text = f"the newest copy in {directory} is {age_s / HOUR_S:.0f} h old"
+    text = f"the newest copy in {directory} is {shown_duration(round(age_s * 1_000_000))} old"
     if age_s > OLD_S:
         return advice(NAME, text, MAKE_ONE)
     others = [one for one in copies if one.cluster_id != cluster_id and not one.is_private]

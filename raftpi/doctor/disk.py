@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.formats.units import shown_bytes, shown_duration
 from raftpi.storage.real_disk import SYNC_FLAG
 
 NO_DIRECTORY_REMEDY = "start raftpi once: it creates its data directory"
@@ -104,20 +105,14 @@ def check_space(directory: Path, segment_bytes: int) -> CheckResult:
 def judge_space(*, free_bytes: int, total_bytes: int, segment_bytes: int) -> CheckResult:
     """Evaluate the free space."""
     percent = 100 * free_bytes // total_bytes if total_bytes else 0
-    text = f"{_size(free_bytes)} of {_size(total_bytes)} free ({percent}%)"
+    text = f"{shown_bytes(free_bytes)} of {shown_bytes(total_bytes)} free ({percent}%)"
     remedy = "`sudo apt-get clean`, `sudo journalctl --vacuum-size=50M`, or use a larger SD card"
     if free_bytes < REQUIRED_SEGMENT_COUNT * segment_bytes:
-        text += f"; raftpi needs {_size(REQUIRED_SEGMENT_COUNT * segment_bytes)}"
+        text += f"; raftpi needs {shown_bytes(REQUIRED_SEGMENT_COUNT * segment_bytes)}"
         return problem(SPACE_NAME, text, remedy)
     if free_bytes < RECOMMENDED_SEGMENT_COUNT * segment_bytes or percent < RECOMMENDED_FREE_PERCENT:
         return advice(SPACE_NAME, f"{text}; a full SD card wears out sooner", remedy)
     return ok(SPACE_NAME, text)
-
-
-def _size(size_bytes: int) -> str:
-    if size_bytes >= 1 << 30:
-        return f"{size_bytes / (1 << 30):.1f} GiB"
-    return f"{size_bytes / (1 << 20):.0f} MiB"
 
 
 # --- sync latency ---------------------------------------------------------------------------
@@ -144,8 +139,8 @@ class Latencies:
 
     def __str__(self) -> str:
         """Return the number of syncs and their percentiles in milliseconds."""
-        parts = [f"{label} {shown_ms(self.percentile_us(p))}" for label, p in _PERCENTILES]
-        worst = shown_ms(self.sorted_us[-1])
+        parts = [f"{label} {shown_duration(self.percentile_us(p))}" for label, p in _PERCENTILES]
+        worst = shown_duration(self.sorted_us[-1])
         return f"{len(self.sorted_us)} syncs: {', '.join(parts)}, slowest {worst}"
 
 
@@ -218,12 +213,6 @@ def judge_syncs(latencies: Latencies) -> CheckResult:
     return ok(SYNCS_NAME, str(latencies))
 
 
-def shown_ms(time_us: int) -> str:
-    """Return a time in milliseconds with at least two significant digits."""
-    time_ms = time_us / 1000
-    return f"{time_ms:.0f} ms" if time_ms >= 10 else f"{time_ms:.2g} ms"
-
-
 def _open_unnamed_file(directory: Path) -> int:
     """Open a file without a name, so that nothing is left after a crash."""
     try:
@@ -258,7 +247,7 @@ def check_set_aside(directory: Path) -> list[CheckResult]:
     return [
         advice(
             SET_ASIDE_NAME,
-            f"{names} in {directory}, {-(-size_bytes // (1 << 20))} MiB: old data that "
+            f"{names} in {directory}, {shown_bytes(size_bytes)}: old data that "
             "`raftpi rejoin` has replaced",
             "delete it if you no longer need it; replace an SD card that corrupts data",
         )

@@ -6,14 +6,7 @@ from pathlib import Path
 
 from raftpi.config.file import Config
 from raftpi.doctor.backups import check_backups
-from raftpi.doctor.disk import (
-    Latencies,
-    check_health,
-    check_set_aside,
-    check_space,
-    check_syncs,
-    shown_ms,
-)
+from raftpi.doctor.disk import Latencies, check_health, check_set_aside, check_space, check_syncs
 from raftpi.doctor.finding import CheckResult, HostSystem, Severity, advice, ok, problem, unknown
 from raftpi.doctor.hardware import (
     SLOW_US,
@@ -39,6 +32,7 @@ from raftpi.doctor.network import (
     worst_delay_us,
 )
 from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
+from raftpi.formats.units import shown_duration
 from raftpi.raft.configuration import PROFILES, Timing
 
 
@@ -142,13 +136,13 @@ def misfit(timing: Timing, measured: Measured) -> str:
     election_us = 2 * sync_us + measured.round_trip_us
     if election_us > timing.election_min_us:
         return (
-            f"an election takes {shown_ms(election_us)} (two syncs and a round trip), but must end "
-            f"within {shown_ms(timing.election_min_us)}"
+            f"an election takes {shown_duration(election_us)} (two syncs and a round trip), "
+            f"but must end within {shown_duration(timing.election_min_us)}"
         )
     if measured.round_trip_us > timing.heartbeat_us:
         return (
-            f"round trips take up to {shown_ms(measured.round_trip_us)}, longer than the heartbeat "
-            f"interval of {shown_ms(timing.heartbeat_us)}"
+            f"round trips take up to {shown_duration(measured.round_trip_us)}, longer than the "
+            f"heartbeat interval of {shown_duration(timing.heartbeat_us)}"
         )
     if measured.over_wifi and timing.election_min_us < WIFI_ELECTION_MIN_US:
         return "Wi-Fi is used, which sometimes pauses for longer than the election timeout"
@@ -197,9 +191,9 @@ def _basis(measured: Measured) -> str:
     parts = []
     if measured.syncs:
         sync_us = measured.syncs.percentile_us(SYNC_PERCENT)
-        parts.append(f"sync p{SYNC_PERCENT} {shown_ms(sync_us)}")
+        parts.append(f"sync p{SYNC_PERCENT} {shown_duration(sync_us)}")
     if measured.round_trip_us:
-        parts.append(f"round trip {shown_ms(measured.round_trip_us)}")
+        parts.append(f"round trip {shown_duration(measured.round_trip_us)}")
     if measured.over_wifi:
         parts.append("over Wi-Fi")
     return ", ".join(parts)

@@ -4,6 +4,8 @@ import re
 from collections.abc import Callable
 
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.errors import UsageError
+from raftpi.formats.units import parse_duration_s
 from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
 
 ASK_SYSTEMD = ("systemctl", "show", "--value")
@@ -253,14 +255,6 @@ WATCHDOG_REMEDY = (
     "write RuntimeWatchdogSec=14s below [Manager] in "
     "/etc/systemd/system.conf.d/raftpi-local.conf, then run: sudo systemctl daemon-reexec"
 )
-_UNITS_S = {
-    "us": 1e-6,
-    "ms": 1e-3,
-    "s": 1.0,
-    "min": 60.0,
-    "h": 3600.0,
-    "d": 86_400.0,
-}
 
 
 def check_watchdog(board: HostSystem) -> CheckResult:
@@ -303,12 +297,8 @@ def parse_span_s(text: str) -> float | None:
     if text == "infinity":
         return 0.0
     if text.isdecimal():
-        return float(text) * _UNITS_S["us"]
-    total_s = 0.0
-    parts = text.split()
-    for part in parts:
-        found = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([a-z]+)", part)
-        if not found or found[2] not in _UNITS_S:
-            return None
-        total_s += float(found[1]) * _UNITS_S[found[2]]
-    return total_s if parts else None
+        text += "us"
+    try:
+        return parse_duration_s(" ".join(text.split()))
+    except UsageError:
+        return None

@@ -16,11 +16,11 @@ from raftpi import __version__
 from raftpi.client import Client, Offline
 from raftpi.config.file import Config, MemberAddress
 from raftpi.config.hosts_file import hosts_warnings
-from raftpi.doctor.disk import shown_ms
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.doctor.software import board_client_key
 from raftpi.errors import RaftpiError
 from raftpi.formats.endpoint import name_in, parse_endpoint
+from raftpi.formats.units import shown_duration
 from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem, split_remedy
 from raftpi.status import NodeStatus
 
@@ -164,7 +164,9 @@ def _judge_member(member: MemberAddress, reached: dict[str, ConnectResult]) -> C
     failed = [(purpose, reach) for purpose, reach in found if reach.error]
     if not failed:
         times = [t for _, reach in found for t in reach.round_trips_us]
-        return ok(name, f"answers; round trip up to {shown_ms(max(times))}" if times else "local")
+        return ok(
+            name, f"answers; round trip up to {shown_duration(max(times))}" if times else "local"
+        )
     text = "; ".join(
         f"{purpose} address {reach.endpoint}: {reach.error}" for purpose, reach in failed
     )

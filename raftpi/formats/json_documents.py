@@ -9,7 +9,6 @@ are.
 
 import binascii
 import math
-import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict
 from typing import NamedTuple, TypeVar
@@ -332,20 +331,6 @@ def parse_data(document: Mapping[str, object], name: str) -> bytes:
         return binascii.a2b_base64(given[0], strict_mode=True)
     except ValueError as error:  # a lone surrogate, or not base64
         raise UsageError(f"{name}: {error}") from error
-
-
-_UNITS_S = {"ms": 0.001, "s": 1, "": 1, "min": 60, "m": 60, "h": 3600}
-
-
-def parse_duration_s(text: str) -> float:
-    """Return the seconds of a duration such as `30s`, `500ms` or `2m`. Raises UsageError.
-
-    A number without a unit means seconds.
-    """
-    found = re.fullmatch(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?(ms|s|min|m|h|)", text, re.ASCII)
-    if found is None:
-        raise UsageError(f"{text!r} is no duration; write one like 30s, 500ms or 2m")
-    return float(found[1]) * _UNITS_S[found[2]]
 
 
 def parse_ttl_ms(ttl_s: object) -> int:

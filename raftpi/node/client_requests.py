@@ -12,9 +12,9 @@ from itertools import groupby
 
 from raftpi.coordination import is_extended
 from raftpi.formats import fixed_texts
+from raftpi.formats.units import shown_bytes
 from raftpi.node.data_limit import MemberLimits, PendingGrowth, RefusedCommands
 from raftpi.node.disk_jobs import DiskSpaceMonitor
-from raftpi.node.events import megabytes
 from raftpi.node.interfaces import (
     GROWTH_OVERHEAD_BYTES,
     CommandCommitted,
@@ -532,7 +532,7 @@ class ClientRequests:
                 else:
                     reason = (
                         f"{fixed_texts.DATA_LIMIT} of {name} "
-                        f"({megabytes(limit_bytes)}): delete keys, or set store.limit_bytes there"
+                        f"({shown_bytes(limit_bytes)}): delete keys, or set store.limit_bytes there"
                     )
                     self._outcomes.append(RequestRejected(request=request, reason=reason))
                     self._refused.add(command, reason, self._raft.state.now_us)

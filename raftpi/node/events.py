@@ -7,15 +7,12 @@ tests/traces contains them, so a changed sentence changes both.
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from raftpi.formats.units import shown_bytes, shown_duration
 from raftpi.raft.bootstrap import Bootstrap
 from raftpi.raft.configuration import Configuration
 from raftpi.raft.messages import Hello
 from raftpi.raft.ready import Role, RoleChange
 from raftpi.storage.disk_space import OutOfSpace
-
-MINUTE_US = 60_000_000
-HOUR_US = 60 * MINUTE_US
-DAY_US = 24 * HOUR_US
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,11 +26,6 @@ class NodeEvent:
     text: str
     severity: str = "info"
     fields: dict[str, int | str] = field(default_factory=dict)
-
-
-def megabytes(size_bytes: int) -> str:
-    """Return a size in MB, with as many digits as matter."""
-    return f"{size_bytes / 1_000_000:.4g} MB"
 
 
 def role_changed(change: RoleChange, configuration: Configuration | None) -> NodeEvent:
@@ -181,16 +173,16 @@ def members_silent(names: Sequence[str], spare_count: int) -> NodeEvent:
 
 def member_heard_again(name: str, silent_us: int) -> NodeEvent:
     """Report that a member answers again whose silence was reported."""
-    return NodeEvent(text=f"hears {name} again, after {_duration(silent_us)}")
+    return NodeEvent(text=f"hears {name} again, after {shown_duration(silent_us)}")
 
 
 def cut_off(names: Sequence[str], silent_us: int) -> NodeEvent:
     """Warn that this node has no leader, and hears too few members to elect one."""
     return NodeEvent(
         text=(
-            f"is cut off: it has not heard {joined(names)} for {_duration(silent_us)}, and refuses "
-            "all writes. Check the power there, and the network cable here. `raftpi status` shows "
-            "whether other boards have a leader"
+            f"is cut off: it has not heard {joined(names)} for {shown_duration(silent_us)}, "
+            "and refuses all writes. Check the power there, and the network cable here. "
+            "`raftpi status` shows whether other boards have a leader"
         ),
         severity="warning",
         fields={"silent": ", ".join(names)},
@@ -200,14 +192,6 @@ def cut_off(names: Sequence[str], silent_us: int) -> NodeEvent:
 def joined(names: Sequence[str]) -> str:
     """Return names as "pi1", "pi1 and pi2" or "pi1, pi2 and pi3"."""
     return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
-
-
-def _duration(duration_us: int) -> str:
-    """Return a duration in the largest unit of which there are at least two."""
-    for unit, unit_us in (("days", DAY_US), ("hours", HOUR_US), ("minutes", MINUTE_US)):
-        if duration_us >= 2 * unit_us:
-            return f"{duration_us // unit_us} {unit}"
-    return f"{duration_us // 1_000_000} s"
 
 
 def level_raised(level: int) -> NodeEvent:
@@ -273,8 +257,8 @@ def data_near_limit(size_bytes: int, limit_bytes: int) -> NodeEvent:
     """Report that the data nearly fills the memory that it may take on this node."""
     return NodeEvent(
         text=(
-            f"the data takes {megabytes(size_bytes)} of the {megabytes(limit_bytes)} that it may "
-            "take on this node. Beyond that, the cluster accepts only what makes the data no "
+            f"the data takes {shown_bytes(size_bytes)} of the {shown_bytes(limit_bytes)} that it "
+            "may take on this node. Beyond that, the cluster accepts only what makes the data no "
             "larger: delete keys, or increase store.limit_bytes if the board has enough memory"
         ),
         severity="warning",

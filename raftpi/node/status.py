@@ -1,6 +1,6 @@
 """Builds the status of a node from what the node itself knows."""
 
-from raftpi.node.events import megabytes
+from raftpi.formats.units import shown_bytes
 from raftpi.node.node import Node
 from raftpi.node.silence import spare_count
 from raftpi.raft.configuration import Member
@@ -102,8 +102,8 @@ def _needed_action(node: Node, name: str, now_us: int) -> str:
     size_bytes, limit_bytes = node.machine.size_bytes, node.data_limits.own_bytes
     if 0 < limit_bytes < size_bytes:
         return (
-            f"memory full: the data takes {megabytes(size_bytes)}, and may take "
-            f"{megabytes(limit_bytes)} on this node. Delete keys, or set store.limit_bytes"
+            f"memory full: the data takes {shown_bytes(size_bytes)}, and may take "
+            f"{shown_bytes(limit_bytes)} on this node. Delete keys, or set store.limit_bytes"
         )
     if node.has_lost_memory():
         return (

@@ -6,8 +6,8 @@ from dataclasses import replace
 from raftpi.command import Item
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import NewerVersion, Refused
+from raftpi.formats.units import shown_bytes
 from raftpi.kv.store import item_bytes
-from raftpi.node.events import megabytes
 from raftpi.raft.configuration import Configuration
 from raftpi.recovery.backup_file import BackupHeader
 from raftpi.recovery.bounds import Bounds, bounds_in, highest, set_aside_paths
@@ -80,8 +80,8 @@ def _within(items: Iterable[Item], limit_bytes: int, name: str) -> Iterator[Item
             yield item
     if size_bytes > limit_bytes:
         raise Refused(
-            f"the keys of the backup take {megabytes(size_bytes)} of memory, and the data limit of "
-            f"{name} is {megabytes(limit_bytes)}. Nothing was changed. Restore it on a board with "
-            "more memory, raise `limit_bytes` in the section [store] of raftpi.toml, or write only "
-            "some keys into a running cluster with --prefix"
+            f"the keys of the backup take {shown_bytes(size_bytes)} of memory, and the data limit "
+            f"of {name} is {shown_bytes(limit_bytes)}. Nothing was changed. Restore it on a board "
+            "with more memory, raise `limit_bytes` in the section [store] of raftpi.toml, or write "
+            "only some keys into a running cluster with --prefix"
         )

@@ -4,12 +4,12 @@ Other names in a query are ignored. A few likely mistakes are refused, because t
 believe that its key expires.
 """
 
-import re
 from collections.abc import Mapping
 
 from starlette.requests import Request
 
-from raftpi.formats.json_documents import MAX_TTL_S, parse_duration_s
+from raftpi.formats.json_documents import MAX_TTL_S
+from raftpi.formats.units import parse_duration_s
 from raftpi.web.endpoint import LEASE, NUMBER, Problem, Schema, number_in_query
 
 WRONG_NAMES = ("ttl_ms", "TTL", "expire")
@@ -40,7 +40,7 @@ def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, o
             detail = f"there is no parameter `{name}`; write ttl=10s, ttl_s=10 or lease=17"
             raise Problem(400, detail, "failed")
     given: list[tuple[str, object]] = [
-        ("ttl_s", _seconds(query[name])) for name in ("ttl", "ttl_s") if name in query
+        ("ttl_s", parse_duration_s(query[name])) for name in ("ttl", "ttl_s") if name in query
     ]
     if "lease" in query:
         given.append(("lease", number_in_query(request, "lease")))
@@ -59,9 +59,3 @@ def refuse_expiry(request: Request, document: Mapping[str, object]) -> None:
         if name in request.query_params or document.get(name) is not None:
             detail = "for a key that expires, use PUT /v1/kv/{key} or POST /v1/transaction"
             raise Problem(400, detail, "failed")
-
-
-def _seconds(text: str) -> float:
-    """Return a number as programs print it, such as 1e-05, or a duration. Raises UsageError."""
-    is_number = re.fullmatch(r"[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?", text)
-    return float(text) if is_number else parse_duration_s(text)

@@ -32,13 +32,8 @@ from raftpi.coordination import (
     Transaction,
     Watch,
 )
-from raftpi.formats.json_documents import (
-    Document,
-    entry_document,
-    json_text,
-    parse_duration_s,
-    parse_transaction,
-)
+from raftpi.formats.json_documents import Document, entry_document, json_text, parse_transaction
+from raftpi.formats.units import parse_duration_s
 from raftpi.web.endpoint import (
     ANY,
     BOOLEAN,

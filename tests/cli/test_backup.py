@@ -75,7 +75,7 @@ def test_a_backup_is_read_from_a_follower(client: Store, run: Run, tmp_path: Pat
     path = tmp_path / "keys.jsonl"
     code, out, err = run("backup", str(path))
     assert (code, err) == (0, "")
-    assert out == f"{path}: 3 keys of revision 47, {path.stat().st_size}B\n"
+    assert out == f"{path}: 3 keys of revision 47, {path.stat().st_size} B\n"
     assert client.read_nodes == [(2, False)]
     found = saved(path)
     assert found.header is not None

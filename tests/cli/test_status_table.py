@@ -50,8 +50,8 @@ def test_every_member_has_a_row_and_a_silent_one_is_offline() -> None:
     lines = StatusView([leader(), FOLLOWER], ALL).lines()
     assert [line.split() for line in lines[1:]] == [
         [
-            *("blue", "pi1", "leader", "3", "pi1", "50/50", "49", "49", "0", "6.4ms/35.0ms", "-"),
-            "12.3MB/85.0MB",
+            *("blue", "pi1", "leader", "3", "pi1", "50/50", "49", "49", "0", "6.4ms/35ms", "-"),
+            "12.3MB/85MB",
         ],
         ["green", "pi2", "follower", "3", "pi1", "48/50", "47", "47", "2", "-", "1.2ms", "-"],
         ["red", "pi3", "offline", *["-"] * 9],
@@ -61,7 +61,7 @@ def test_every_member_has_a_row_and_a_silent_one_is_offline() -> None:
 def test_a_stalled_disk_write_is_shown_while_it_lasts() -> None:
     stalled = replace(leader(), sync=replace(leader().sync, pending_us=12_300_000))
     line = StatusView([stalled], ALL).lines()[1]
-    assert "6.4ms/35.0ms stalled for 12.3s" in line
+    assert "6.4ms/35ms stalled for 12.3 s" in line
     usual = replace(leader(), sync=replace(leader().sync, pending_us=40_000))
     assert "stalled" not in StatusView([usual], ALL).lines()[1]
 
@@ -205,15 +205,15 @@ def test_the_notes_name_nodes_whose_memory_is_nearly_full() -> None:
         ({"spare_count": 0}, "writes stop if one more board fails"),
         (
             {"spare_count": 0, "silent": ("pi3",), "silent_us": 720_000_000},
-            "pi3 silent for 12min: writes stop if one more board fails",
+            "pi3 silent for 12 min: writes stop if one more board fails",
         ),
         (
             {"spare_count": 1, "voter_count": 5, "silent": ("pi3",), "silent_us": 61_000_000},
-            "pi3 silent for 61.0s: 1 more may fail before writes stop",
+            "pi3 silent for 61 s: 1 more may fail before writes stop",
         ),
         (
             {"spare_count": 0, "backup_us_ago": 9_000_000_000},
-            "writes stop if one more board fails; newest backup: 2.5h ago, on pi1",
+            "writes stop if one more board fails; newest backup: 2.5 h ago, on pi1",
         ),
         ({"spare_count": -1}, None),
     ],
@@ -225,7 +225,7 @@ def test_one_line_tells_how_many_more_may_fail(changes: dict[str, Any], note: st
 
 def test_the_newest_backup_of_all_boards_counts() -> None:
     old, new = replace(leader(), backup_us_ago=10**12), replace(FOLLOWER, backup_us_ago=10**9)
-    assert StatusView([old, new], ALL).notes() == ["newest backup: 17min ago, on pi2"]
+    assert StatusView([old, new], ALL).notes() == ["newest backup: 16.7 min ago, on pi2"]
 
 
 def test_backups_without_an_age_are_named() -> None:

@@ -32,9 +32,9 @@ def status(**wear: object) -> NodeStatus:
 def test_every_span_has_a_row_with_its_rates() -> None:
     rows = [" ".join(line.split()) for line in WearView([status()]).lines()[1:4]]
     assert rows == [
-        "pi1 start 30.0h 18.0MB 144MB - 4.8MB 115MB 16.00 36000 1.00",
-        "pi1 hour 60min 18.0MB 144MB 200MB 144MB 3.5GB 16.00 36000 1.00",
-        "pi1 day 24.0h 18.0MB 10.0GB 200MB 417MB 10.0GB 1111.11 36000 1.00",
+        "pi1 start 30h 18MB 144MB - 4.8MB 115MB 16.00 36000 1.00",
+        "pi1 hour 60min 18MB 144MB 200MB 144MB 3.5GB 16.00 36000 1.00",
+        "pi1 day 24h 18MB 10GB 200MB 417MB 10GB 1111.11 36000 1.00",
     ]
 
 
@@ -54,13 +54,13 @@ def test_missing_values_are_shown_as_dashes() -> None:
 
 def test_latencies_and_life_of_the_card() -> None:
     line = WearView([status(endurance_bytes=73 * 10**12)]).lines()[6]
-    assert line.split()[:7] == ["pi1", "100", "≤9.0ms", "≤9.0ms", "7.0ms", "9.0ms", "idle"]
-    assert line.endswith("20.0 years for 73.0TB, at the rate of the last 24.0h")
+    assert line.split()[:7] == ["pi1", "100", "≤9ms", "≤9ms", "7ms", "9ms", "idle"]
+    assert line.endswith("20.0 years for 73 TB, at the rate of the last 24 h")
 
 
 def test_a_running_write_is_shown() -> None:
     stalled = replace(status(), sync=SyncStatus(pending_us=12_300_000))
-    assert "writing for 12.3s" in WearView([stalled]).lines()[6]
+    assert "writing for 12.3 s" in WearView([stalled]).lines()[6]
 
 
 def test_the_life_is_not_estimated_from_less_than_an_hour() -> None:
@@ -72,7 +72,7 @@ def test_the_life_is_not_estimated_from_less_than_an_hour() -> None:
 def test_an_idle_node_causes_no_wear() -> None:
     idle = DAY._replace(page_bytes=0)
     line = WearView([status(last_day=idle, endurance_bytes=10**12)]).lines()[6]
-    assert line.endswith("no wear in the last 24.0h")
+    assert line.endswith("no wear in the last 24 h")
 
 
 def test_without_an_endurance_there_is_a_hint_how_to_set_it() -> None:

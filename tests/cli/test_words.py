@@ -141,7 +141,8 @@ def test_get_prefix_prints_what_list_does(client: FakeClient, run: Run) -> None:
     ("text", "reason"),
     [
         ("0,5", "must be a number of seconds above 0, not '0,5': write a point, not a comma"),
-        ("5d", "must be a number of seconds above 0, not '5d', like 5, 0.5 or 500ms"),
+        ("5w", "must be a number of seconds above 0, not '5w', like 5, 0.5 or 500ms"),
+        ("0ms", "must be a number of seconds above 0, not '0ms', like 5, 0.5 or 500ms"),
         ("-1", "must be a number of seconds above 0, not '-1', like 5, 0.5 or 500ms"),
         ("s", "must be a number of seconds above 0, not 's', like 5, 0.5 or 500ms"),
     ],
@@ -154,7 +155,8 @@ def test_a_wrong_duration_is_named_with_the_right_form(text: str, reason: str, r
 
 
 @pytest.mark.parametrize(
-    ("text", "value_s"), [("500ms", 0.5), ("5s", 5), ("2m", 120), ("0.25", 0.25), ("1e1", 10)]
+    ("text", "value_s"),
+    [("500ms", 0.5), ("2min", 120), ("5s", 5), ("2m", 120), ("0.25", 0.25), ("1e1", 10)],
 )
 def test_durations_may_have_a_unit(text: str, value_s: float, client: FakeClient, run: Run) -> None:
     run("get", "k", "--timeout", text)

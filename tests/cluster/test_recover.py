@@ -95,12 +95,12 @@ def test_an_operator_ends_the_pause_that_another_directory_has_made_long(
         three.kill(node_id)
     shutil.rmtree(three.node(1).data)
     assert run(three, "restore", backup, "1") == 0
-    assert "grants locks 25.3h after its start" in capfd.readouterr().out
+    assert "grants locks 25.3 h after its start" in capfd.readouterr().out
     three.start_node(1)
     with Client(three.endpoints(), timeout_s=20) as client:
         assert 25 * 3600 < client.lock_pause_s() < 26 * 3600
         assert main(["lock", "--dir", str(three.directory), "--wait", "0", "job", "true"]) == 4
-        assert "no lock is granted for another 25.3h" in capfd.readouterr().err
+        assert "no lock is granted for another 25.3 h" in capfd.readouterr().err
         with ThreadPoolExecutor() as pool:
             lock = client.lock("job", wait_s=20)
             waiting = pool.submit(lock.acquire)

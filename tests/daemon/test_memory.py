@@ -2,6 +2,7 @@
 
 import errno
 import os
+import re
 
 import pytest
 
@@ -64,7 +65,7 @@ def test_a_small_data_directory_or_none_starts_without_a_word(tmp_path):
 def test_a_start_that_may_not_fit_warns_and_offers_the_way_out(tmp_path):
     make_data(tmp_path, BOARD_BYTES * 8 // 10)
     warning = check_start(tmp_path)
-    assert "MB" in warning
+    assert re.search(r"takes about [\d.]+ [MG]i?B of memory", warning)
     assert "swap" in warning
     assert "raftpi delete" in warning
 

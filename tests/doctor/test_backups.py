@@ -15,7 +15,7 @@ NOW_S = 1_800_000_000
     ("copies", "severity", "text"),
     [
         ([(1, CLUSTER), (9, CLUSTER)], Severity.OK, "is 24 h old"),
-        ([(3, CLUSTER), (-9, CLUSTER)], Severity.ADVICE, "is 72 h old"),
+        ([(3, CLUSTER), (-9, CLUSTER)], Severity.ADVICE, "is 3 days old"),
         ([(-9, CLUSTER)], Severity.ADVICE, "dates in the future"),
         ([(0, 6)], Severity.ADVICE, "no copy of this cluster"),
         ([(1, CLUSTER), (2, 6), (3, 6)], Severity.ADVICE, "files not of this cluster: 2"),

@@ -19,7 +19,6 @@ from raftpi.doctor.disk import (
     judge_space,
     judge_syncs,
     measure_syncs,
-    shown_ms,
 )
 from raftpi.doctor.finding import CheckResult, Severity
 from tests.doctor.fake_board import fake_board
@@ -90,7 +89,7 @@ def space_result(free_mib: int, total_mib: int = 1000) -> CheckResult:
 
 def test_enough_free_space_is_ok() -> None:
     assert space_result(700).severity is Severity.OK
-    assert space_result(700).text == "700 MiB of 1000 MiB free (70%)"
+    assert space_result(700).text == "734 MB of 1 GB free (70%)"
 
 
 def test_little_free_space_gets_advice() -> None:
@@ -174,9 +173,6 @@ def test_percentiles_are_measured_values() -> None:
     assert [found.percentile_us(p) for p in (50, 90, 99, 100)] == [50, 90, 99, 100]
     assert latencies(7).percentile_us(99) == 7
     assert str(latencies(1000, 2000)) == ("2 syncs: median 1 ms, p90 2 ms, p99 2 ms, slowest 2 ms")
-    assert [shown_ms(us) for us in (87, 1540, 12_345, 1_234_567)] == [
-        *("0.087 ms", "1.5 ms", "12 ms", "1235 ms")
-    ]
 
 
 def test_disks_are_evaluated_by_the_99th_percentile() -> None:
@@ -223,4 +219,4 @@ def test_old_data_is_reported_with_its_size(tmp_path: Path) -> None:
     (finding,) = check_set_aside(tmp_path)
     assert finding.severity is Severity.ADVICE
     assert "set-aside-1, set-aside-2" in finding.text
-    assert "4 MiB" in finding.text
+    assert "3.1 MB" in finding.text

@@ -24,7 +24,6 @@ from raftpi.formats.json_documents import (
     cluster_document,
     entry_document,
     lock_document,
-    parse_duration_s,
     parse_transaction,
     wear_document,
 )
@@ -137,19 +136,6 @@ def test_a_transaction_is_read_from_json() -> None:
 def test_a_wrong_part_of_a_transaction_is_named(document: Document, problem: str) -> None:
     with pytest.raises(UsageError, match=problem):
         parse_transaction(document)
-
-
-@pytest.mark.parametrize(
-    ("text", "duration_s"), [("30s", 30), ("500ms", 0.5), ("2m", 120), ("1.5 h", 5400), ("7", 7)]
-)
-def test_a_duration_has_a_unit(text: str, duration_s: float) -> None:
-    assert parse_duration_s(text) == duration_s
-
-
-@pytest.mark.parametrize("text", ["", "s", "-1s", "1d", "1e3s", "٣s", "1s\n"])
-def test_other_durations_are_refused(text: str) -> None:
-    with pytest.raises(UsageError, match="is no duration"):
-        parse_duration_s(text)
 
 
 def test_changes_and_locks_as_json() -> None:

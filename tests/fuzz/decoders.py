@@ -17,18 +17,10 @@ from typing import Any
 
 from starlette.requests import Request
 
-from raftpi import (
-    command,
-    coordination,
-    endpoint,
-    entry_codec,
-    find_cluster,
-    json_documents,
-    status,
-)
+from raftpi import command, coordination, status
 from raftpi.chaos import plan
 from raftpi.cli import arguments, words
-from raftpi.client import known_nodes, text_commands
+from raftpi.client import find_cluster, known_nodes, text_commands
 from raftpi.config import file as config
 from raftpi.config.hosts_file import listen_endpoint
 from raftpi.demo.text import parse_line
@@ -43,6 +35,8 @@ from raftpi.errors import (
     Refused,
     UsageError,
 )
+from raftpi.formats import endpoint, entry_codec, json_documents
+from raftpi.formats.units import parse_duration_s
 from raftpi.kv import snapshot_format, validation
 from raftpi.local_cluster.files import read_record
 from raftpi.node.snapshots import BlockReader, framed
@@ -330,7 +324,7 @@ DECODERS: dict[str, Decoder] = {
     # --- text ---
     "text-command": _text(text_commands.parse_text_command, (UsageError,), *_COMMANDS),
     "demo-command": _text(parse_line, (UsageError,), *_COMMANDS, "kill 2", "restart all"),
-    "duration": _text(json_documents.parse_duration_s, (UsageError,), "30", "1.5s", "500ms", "2h"),
+    "duration": _text(parse_duration_s, (UsageError,), "30", "1.5s", "500ms", "1h 2m"),
     "systemd-span": _text(parse_span_s, (), "1min 30s", "0", "infinity"),
     "boards": _text(
         lambda text: plan.parse_boards(text, {"pi1": 1, "pi2": 2}),

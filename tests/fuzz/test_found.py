@@ -42,7 +42,7 @@ def test_it_is_refused(
 
 
 def test_odd_spans_of_time() -> None:
-    assert (parse_span_s("1..s"), parse_span_s(LONG)) == (None, float("inf"))
+    assert (parse_span_s("1..s"), parse_span_s(LONG)) == (None, None)
 
 
 def test_a_runtime_directory_that_cannot_exist_has_no_socket(tmp_path: Path) -> None:

@@ -74,7 +74,7 @@ def test_the_leader_refuses_what_exceeds_the_smallest_limit_and_names_it():
     assert [is_written(one) for one in done] == [True] * 6 + [False] * 2
     assert isinstance(done[-1], RequestRejected)
     assert done[-1].reason == (
-        "the data would exceed the memory limit of pi2 (0.07 MB): delete keys, or set "
+        "the data would exceed the memory limit of pi2 (70 KB): delete keys, or set "
         "store.limit_bytes there"
     )
     last_index = cluster.node(leader).raft.state.log.last_index

@@ -54,7 +54,7 @@ def test_the_leader_reports_a_silent_member_after_a_minute_and_its_return() -> N
     cluster.run_for_us(239 * S)
     cluster.start(lost)
     cluster.run_for_us(2 * S)
-    assert lines(cluster, leader) == [report, f"hears pi{lost} again, after 5 minutes"]
+    assert lines(cluster, leader) == [report, f"hears pi{lost} again, after 5 min"]
     assert silent(cluster, leader) == ((), 0, 1)
     assert lines(cluster, other) == []
 
@@ -147,7 +147,7 @@ def test_a_removed_node_blames_nobody() -> None:
 
 @pytest.mark.parametrize(
     ("silent_s", "text"),
-    [(61, "61 s"), (125, "2 minutes"), (7_300, "2 hours"), (864_000, "10 days")],
+    [(61, "61 s"), (125, "2.1 min"), (7_300, "2 h"), (864_000, "10 days")],
 )
 def test_a_silence_is_told_in_a_suitable_unit(silent_s: int, text: str) -> None:
     assert member_heard_again("pi3", silent_s * S).text == f"hears pi3 again, after {text}"
