@@ -192,24 +192,24 @@ mistake(
     "pause_of_backup",
     "a restore takes the pause of locks from the backup, although the directory knows a longer one",
     restore.restore_backup,
-    "longest_ttl_ms=known.longest_ttl_ms",
-    "longest_ttl_ms=max(header.longest_ttl_ms, bounds.longest_ttl_ms)",
+    "state=known",
+    "state=replace(known, longest_ttl_ms=max(header.longest_ttl_ms, bounds.longest_ttl_ms))",
     kind=RECOVERY,
 )
 mistake(
     "level_of_backup",
     "a backup of feature level 1 is restored without a pause, although there were locks later",
     restore.restore_backup,
-    "level=known.level",
-    "level=header.level",
+    "state=known",
+    "state=replace(known, level=header.level)",
     kind=RECOVERY,
 )
 mistake(
     "revisions_of_backup",
     "a second restore on empty cards begins no higher than the first, whatever the operator says",
     restore.restore_backup,
-    "revision=known.min_revision",
-    "revision=header.revision",
+    "state=known",
+    "state=replace(known, min_revision=header.revision)",
     kind=RECOVERY,
 )
 mistake(
