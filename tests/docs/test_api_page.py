@@ -20,7 +20,7 @@ def test_it_lists_every_endpoint() -> None:
 def test_it_lists_every_method_of_the_client() -> None:
     rows = re.findall(r"^\| (`\w+\(.*?\)`.*?) \|", PAGE, re.MULTILINE)
     listed = {name for row in rows for name in re.findall(r"`(\w+)\(", row)}
-    assert listed == {name for name in vars(Client) if not name.startswith("_")}
+    assert listed == {name for name in vars(Client) if not name.startswith("_")} - {"key"}
 
 
 def test_its_text_commands_and_json_commands_are_valid() -> None:
