@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 from raftpi.chaos import CATALOGUE, DrillPlan, Drills, DrillState
@@ -88,7 +89,7 @@ class FakeClient:
         self.renewed: list[int] = []
         self.watch_count = 0
         self.is_stale = False
-        self._timeout_us = 5_000_000
+        self._pool = SimpleNamespace(run=self._run, timeout_us=5_000_000, is_closed=False)
         self._has_changed = asyncio.Event()
 
     async def ask(self, query: Query) -> Listing:
