@@ -29,11 +29,13 @@ def unpack(wheel: Path, directory: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(words, capture_output=True, text=True, check=False)
 
 
-def test_the_newest_wheel_is_selected(tmp_path: Path) -> None:
-    for name, moment in (("a", 20), ("b", 30), ("c", 10)):
-        (tmp_path / name).touch()
-        os.utime(tmp_path / name, (moment, moment))
-    assert release.newest_wheel([str(tmp_path / name) for name in "abc"]) == str(tmp_path / "b")
+def test_the_highest_version_is_selected_even_if_another_file_is_newer(tmp_path: Path) -> None:
+    changed_at = {"0.9.0": 30, "0.10.0rc1": 10, "0.10.0": 20, "0.1.0": 40}
+    paths = {name: str(tmp_path / f"raftpi-{name}-py3-none-any.whl") for name in changed_at}
+    for version, moment in changed_at.items():
+        Path(paths[version]).touch()
+        os.utime(paths[version], (moment, moment))
+    assert release.newest_wheel(paths.values()) == paths["0.10.0"]
     assert release.newest_wheel([]) == ""
 
 

@@ -6,7 +6,7 @@
 # leads).
 
 # --- the release ---
-# The wheel to install. `make wheel` builds it.
+# The wheel to install: by default the highest version in dist/, where `make wheel` builds it.
 raftpi_wheel: "{{ lookup('ansible.builtin.fileglob', raftpi_repository ~ '/dist/raftpi-*.whl', wantlist=true) | raftpi_newest_wheel }}"
 # The number of old releases that stay on the board.
 raftpi_old_release_count: 2

@@ -11,8 +11,16 @@ LEVEL_MODULE = "raftpi/coordination.py"
 
 
 def newest_wheel(paths):
-    """Return the file that was changed last, or "" if there is none."""
-    return max(paths, key=lambda path: Path(path).stat().st_mtime_ns, default="")
+    """Return the wheel with the highest version, or "" if there is none.
+
+    So an old wheel that is copied back does not win. For equal versions, the latest file does.
+    """
+
+    def rank(path):
+        version = re.match(r"raftpi-([0-9.]*)", Path(path).name)[1]
+        return [*map(int, re.findall("[0-9]+", version))], Path(path).stat().st_mtime_ns
+
+    return max(paths, key=rank, default="")
 
 
 def release_name(wheel):
