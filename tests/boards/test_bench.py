@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.boards.background import running
 from tests.boards.bench import cgroups, layout, network
 from tests.boards.bench.bench import Bench
 from tests.boards.bench.board import Board
@@ -17,6 +18,17 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
 # Not a board of the cluster.
 NUMBER = 8
+PORT = 7000
+LISTEN = f"""
+import signal, socket
+connection = socket.create_server(("", {PORT})).accept()
+signal.pause()
+"""
+CONNECT = f"""
+import signal, socket, sys
+connection = socket.create_connection((sys.argv[1], {PORT}), timeout=1)
+signal.pause()
+"""
 
 
 @pytest.fixture
@@ -63,6 +75,25 @@ def test_a_power_cut_ends_all_processes_and_keeps_the_disk(bench: Bench, board: 
         board.run("true")
     bench.power([board])
     assert board.path("/root/note").read_text() == "written before the cut"
+
+
+def test_a_power_cut_closes_no_connection(bench: Bench, board: Board, tmp_path: Path) -> None:
+    def is_established() -> bool:
+        words = ["ss", "-Htn", "state", "established", "dst", f"{board.address}:{PORT}"]
+        return bench.run(words) != ""
+
+    board.run("systemd-run", "python3", "-c", LISTEN)
+    wait_until(lambda: f":{PORT} " in board.run("ss", "-Htln"), "the board listens")
+    with running([sys.executable, "-c", CONNECT, board.address], tmp_path / "log"):
+        wait_until(lambda: f":{PORT} " in board.run("ss", "-Htn"), "the board has the connection")
+        bench.cut_power([board])
+        # Neither accepted nor refused.
+        assert "timed out" in bench.attempt([sys.executable, "-c", CONNECT, board.address]).stderr
+        assert is_established()
+        assert network.is_plugged(NUMBER)
+        bench.power([board])
+        assert f":{PORT} " not in board.run("ss", "-Htan")
+        assert is_established()
 
 
 def test_a_board_with_an_erased_disk_starts_new(bench: Bench, board: Board) -> None:

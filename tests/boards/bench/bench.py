@@ -55,6 +55,8 @@ class Bench:
         """Cut the power of several boards at once. Return the time, in µs of CLOCK_MONOTONIC."""
         first = [board.init_pid() for board in boards]
         at_us = time.monotonic_ns() // 1000
+        for board in boards:
+            network.power_off(board.number)
         for pid in first:
             if pid is not None:
                 os.kill(pid, signal.SIGKILL)

@@ -1,8 +1,8 @@
 """A virtual board: a container with its own systemd, and a power switch.
 
 The disk of a board is an overlay above the common image. Cutting the power kills all processes at
-once. But the disk keeps even data that was not synced, because it is in the page cache of this
-machine.
+once, and closes no connection: the other end notices only silence. But the disk keeps even data
+that was not synced, because it is in the page cache of this machine.
 """
 
 import os
@@ -43,6 +43,7 @@ class Board:
         if self.is_on():
             return
         network.create_cable(self.number)
+        network.power_on(self.number)
         self._mount_disk()
         (self._disk / "etc/hostname").write_text(f"{self.name}\n")
         (self._disk / "etc/hosts").write_text(names.hosts(numbers))
@@ -89,6 +90,8 @@ class Board:
 
     def cut_power(self) -> None:
         """Kill all processes of the board at once, if it runs, and wait until they have ended."""
+        # First, because the kernel closes the connections of a process that is killed.
+        network.power_off(self.number)
         first = self.init_pid()
         if first is not None:
             os.kill(first, signal.SIGKILL)

@@ -4,6 +4,7 @@ The namespaces have no route to the outside, so nothing leaves this machine.
 """
 
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -47,7 +48,6 @@ def create_cable(number: int) -> None:
     address = f"{layout.board_address(number)}/{layout.PREFIX_BITS}"
     _ip(namespace, "addr", "add", address, "dev", "eth0")
     _ip(namespace, "link", "set", "lo", "up")
-    _ip(namespace, "link", "set", "eth0", "up")
 
 
 def connect_to_switch(device: str) -> None:
@@ -65,6 +65,22 @@ def plug(number: int) -> None:
     _ip(layout.NAMESPACE, "link", "set", layout.cable(number), "up")
 
 
+def power_off(number: int) -> None:
+    """Switch the network device of a board off, if it exists: it sends and answers nothing."""
+    namespace = layout.board_namespace(number)
+    if exists(namespace):
+        # After a crash of the tests, the namespace may lack the device.
+        attempt(["ip", "-n", namespace, "link", "set", "eth0", "down"])
+
+
+def power_on(number: int) -> None:
+    """Switch the network device of a board on. The board knows none of its earlier connections."""
+    namespace = layout.board_namespace(number)
+    # Otherwise the kernel would now close the connections of the processes that were killed.
+    run(["ip", "netns", "exec", namespace, "ss", "--kill", "--tcp", "--all"])
+    _ip(namespace, "link", "set", "eth0", "up")
+
+
 def remove_addresses(number: int) -> None:
     """Remove all addresses of a board, and with them its routes."""
     _ip(layout.board_namespace(number), "addr", "flush", "dev", "eth0")
@@ -78,9 +94,9 @@ def change_address(number: int, address: str) -> None:
 
 
 def is_plugged(number: int) -> bool:
-    """Return whether the cable of a board is connected."""
+    """Return whether the cable of a board is connected, also if the board is off."""
     words = ["ip", "-n", layout.NAMESPACE, "-br", "link", "show", layout.cable(number)]
-    return "UP" in attempt(words).stdout.split()[1:2]
+    return re.search(r"[<,]UP[,>]", attempt(words).stdout) is not None
 
 
 def remove(namespace: str) -> None:
