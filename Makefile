@@ -92,6 +92,7 @@ greenhouse: test-environment ## Test the example of a greenhouse while boards ar
 
 service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (25 minutes)
 	@sh scripts/bench_packages.sh $(board_packages) dnsmasq-base
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_previous_release.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_home_network.py || $(none_is_fine)
 

@@ -73,6 +73,13 @@ class Deployment:
         self.wheel = wheel
         self._variables["raftpi_wheel"] = str(wheel)
 
+    def use_dist(self, *wheels: Path) -> None:
+        """Copy wheels to dist/ in this order. With the next inventory, the playbook selects one."""
+        (self._tree / "dist").mkdir()
+        for wheel in wheels:
+            shutil.copy(wheel, self._tree / "dist")
+        del self._variables["raftpi_wheel"]
+
     def write_inventory(self, boards: Mapping[int, Mapping[str, object]]) -> None:
         """Write an inventory with these boards, each with its own variables."""
         self._inventory.write_text(inventory(boards, self._variables))

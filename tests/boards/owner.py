@@ -43,7 +43,9 @@ class Owner:
     those that the playbook must set.
     """
 
-    def __init__(self, cluster: BoardCluster, directory: Path) -> None:
+    def __init__(
+        self, cluster: BoardCluster, directory: Path, release: str = FIRST_RELEASE
+    ) -> None:
         """Get the old release from the history. Raises AssertionError if the history lacks it."""
         self.cluster = cluster
         self.deployment = cluster.deployment
@@ -51,10 +53,10 @@ class Owner:
         self.addresses = {n: layout.board_address(n) for n in cluster.bench.numbers()}
         self.static_addresses: dict[int, str] = {}
         self.write_inventory()
-        self.old_tree = directory / FIRST_RELEASE
+        self.old_tree = directory / release
         self.old_tree.mkdir()
         archive = subprocess.run(
-            ["git", "archive", "--format=tar", FIRST_RELEASE],
+            ["git", "archive", "--format=tar", release],
             cwd=ROOT,
             capture_output=True,
             check=False,
@@ -65,6 +67,16 @@ class Owner:
         self.new_wheel = self.deployment.wheel
 
     # --- releases ---
+
+    def install_old_release(self) -> None:
+        """Install the old release on new boards with its own playbook, as its owner did."""
+        boards = self.cluster.bench.boards()
+        for board in boards:
+            self.deployment.install_recording_pins(board)
+        wheel = f"raftpi_wheel={self.old_wheel}"
+        run = self.deployment.run_playbook("-e", wheel, tree=self.old_tree)
+        assert run.exit_code == 0, run.printed[-6000:]
+        self.deployment.copy_public_keys(boards[0])
 
     def next_wheel(self, version: str, *, crashes: bool = False) -> Path:
         """Return a wheel of today's code that reports this version, or crashes at its start."""

@@ -1,6 +1,6 @@
 """Years of service: every task of an owner, while a client writes from outside.
 
-Each task runs with the playbooks of today on a cluster that began with release 4adea4d. Most are
+Each task runs with the playbooks of today on a cluster that began with the first release. Most are
 interrupted where this can hurt most, and run again. The tests run in the order of this file, for
 each continues with the cluster that the one before has left.
 """
@@ -26,18 +26,12 @@ NODE_KEY = "/etc/raftpi/keys/node.key"
 def installed(
     bench: Bench, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config
 ) -> Iterator[Owner]:
-    """Install release 4adea4d with its own playbook, as its owner did."""
+    """Install the first release with its own playbook, as its owner did."""
     directory = tmp_path_factory.mktemp("service")
     cluster = BoardCluster(bench, Deployment(bench, directory), directory)
     pytestconfig.stash[CLUSTER] = cluster
     owner = Owner(cluster, directory)
-    for board in bench.boards():
-        owner.deployment.install_recording_pins(board)
-    run = owner.deployment.run_playbook(
-        "-e", f"raftpi_wheel={owner.old_wheel}", tree=owner.old_tree
-    )
-    assert run.exit_code == 0, run.printed[-6000:]
-    owner.deployment.copy_public_keys(bench.boards()[0])
+    owner.install_old_release()
     yield owner
 
 
@@ -52,10 +46,10 @@ def owner(installed: Owner) -> Owner:
 
 
 def test_upgrade_and_back(owner: Owner) -> None:
-    with owner.writing("upgrade from release 4adea4d"):
+    with owner.writing("upgrade from the first release"):
         owner.play("upgrade.yml")
     assert {level for _, level in owner.versions().values()} != {1}
-    with owner.writing("back to release 4adea4d"):
+    with owner.writing("back to the first release"):
         owner.play("upgrade.yml", "-e", f"raftpi_wheel={owner.old_wheel}")
     assert {level for _, level in owner.versions().values()} == {1}
 
