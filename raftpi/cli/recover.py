@@ -16,7 +16,7 @@ from raftpi.cli.output import columns, print_json, print_line, print_note, repea
 from raftpi.cli.target import REQUEST_TIMEOUT_S, ConfiguredTarget, find_target, statuses_of
 from raftpi.client.find_cluster import BOARD_CONFIG, DEFAULT_DIRECTORY, ClusterEndpoints
 from raftpi.coordination import FIRST_LEVEL
-from raftpi.errors import DamagedData, RaftpiError, UsageError
+from raftpi.errors import DamagedData, RaftpiError, StorageFailure, UsageError
 from raftpi.fsck.held_state import HeldState, read_held_state
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.recovery.bounds import bounds_in, highest
@@ -151,8 +151,13 @@ def _check_finished(
     for path in survey.problems:
         if target is not None and path != target.data:
             continue
-        if not DataDirectory(disk, path).has_prepared_cluster:
-            continue
+        try:
+            if not DataDirectory(disk, path).has_prepared_cluster:
+                continue
+        except StorageFailure as error:
+            if isinstance(error.__cause__, PermissionError):
+                raise StorageFailure(f"no permission to read {path}: use sudo") from error
+            raise
         found = read_identity(disk, DataDirectory(disk, path, PREPARED))
         assert found is not None
         if target is None and cluster is not None:
