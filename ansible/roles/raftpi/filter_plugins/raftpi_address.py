@@ -60,7 +60,7 @@ def nmcli_arguments(found, static, gateway, dns, in_use=()):
 
 
 def old_nmcli_arguments(found):
-    """Return the arguments of `nmcli connection modify` that undo those of `address_words`."""
+    """Return the arguments of `nmcli connection modify` that undo those of `nmcli_arguments`."""
     return _words({name: value for name, value in found.items() if name.startswith("ipv4.")})
 
 
