@@ -225,22 +225,18 @@ def seconds(text: str) -> float:
     """
     if value := seconds_or_0(text):
         return value
-    raise _no_duration(text)
+    raise argparse.ArgumentTypeError(f"must be above 0, not {text!r}")
 
 
 def seconds_or_0(text: str) -> float:
     """Return a duration as `seconds` does, which may also be 0. Raises ArgumentTypeError."""
-    from raftpi.formats.units import parse_duration_s
+    from raftpi.formats.units import DURATION_HINT, parse_duration_s
 
     try:
         return parse_duration_s(text)
     except UsageError:
-        raise _no_duration(text) from None
-
-
-def _no_duration(text: str) -> argparse.ArgumentTypeError:
-    hint = ": write a point, not a comma" if "," in text else ", like 5, 0.5 or 500ms"
-    return argparse.ArgumentTypeError(f"must be a number of seconds above 0, not {text!r}{hint}")
+        hint = "write a point, not a comma" if "," in text else DURATION_HINT
+        raise argparse.ArgumentTypeError(f"must be a duration, not {text!r}: {hint}") from None
 
 
 def whole(text: str) -> int:

@@ -7,6 +7,7 @@ dash. An unknown command or option gets a suggestion.
 import argparse
 import re
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 
 from raftpi.cli.parser import Parser
 from raftpi.errors import UsageError
@@ -78,6 +79,10 @@ def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
         rest = _mark_program(parser, rest)
     elif parser.takes_values:
         rest = _mark_values(parser, rest)
+    for word, following in pairwise(rest):
+        # The option was the last word. Keys and values were moved behind it, and are not its value.
+        if following.startswith(MARK) and _value_count(parser, word):
+            raise UsageError(f"{word} needs a value (see: {parser.prog} --help)")
     arguments, extra = parser.parse_known_args(rest)
     for word in extra:
         if word.startswith("-"):

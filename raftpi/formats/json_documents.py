@@ -26,6 +26,7 @@ from raftpi.coordination import (
     ValueIs,
 )
 from raftpi.errors import UsageError
+from raftpi.formats.units import shown_duration
 from raftpi.health.leader import newest_leader
 from raftpi.health.status_led import (
     HUNG_AFTER_US,
@@ -335,8 +336,10 @@ def parse_data(document: Mapping[str, object], name: str) -> bytes:
 
 def parse_ttl_ms(ttl_s: object) -> int:
     """Return a time to live in milliseconds. Raises UsageError if it is no number of seconds."""
-    if type(ttl_s) not in (int, float) or not 0 < ttl_s <= MAX_TTL_S:  # type: ignore[operator]
+    if type(ttl_s) not in (int, float) or not ttl_s > 0:  # type: ignore[operator]
         raise UsageError(f"the time to live must be a number of seconds above 0, not {ttl_s!r}")
+    if ttl_s > MAX_TTL_S:  # type: ignore[operator]
+        raise UsageError(f"the time to live can be at most {shown_duration(MAX_TTL_S * 10**6)}")
     return math.ceil(ttl_s * 1000)  # type: ignore[operator]
 
 

@@ -7,6 +7,7 @@ from raftpi.errors import UsageError
 
 # A name stands before those that are its end.
 _UNITS_S = {"us": 1e-6, "ms": 0.001, "s": 1, "min": 60, "m": 60, "h": 3600, "d": 86_400}
+DURATION_HINT = "write seconds, or a number with ms, s, m, h or d, like 30s"
 # The name of a unit, its length, and the number from which the next unit is used.
 _SHOWN_DURATIONS_US = (
     ("µs", 1, 1000),
@@ -41,7 +42,7 @@ def parse_duration_s(text: str) -> float:
             number = math.nan
         total_s += number * _UNITS_S[unit or "s"]
         if not (number >= 0 and math.isfinite(total_s) and (unit or len(parts) == 1)):
-            raise UsageError(f"{text!r} is no duration; write one like 30s, 500ms or 2m")
+            raise UsageError(f"{text!r} is no duration; {DURATION_HINT}")
     return total_s
 
 

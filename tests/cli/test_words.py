@@ -3,6 +3,7 @@
 import pytest
 
 from raftpi.client import Entry
+from raftpi.formats.units import DURATION_HINT
 from tests.cli.conftest import Run
 from tests.cli.fake_client import FakeClient
 
@@ -140,11 +141,11 @@ def test_get_prefix_prints_what_list_does(client: FakeClient, run: Run) -> None:
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("0,5", "must be a number of seconds above 0, not '0,5': write a point, not a comma"),
-        ("5w", "must be a number of seconds above 0, not '5w', like 5, 0.5 or 500ms"),
-        ("0ms", "must be a number of seconds above 0, not '0ms', like 5, 0.5 or 500ms"),
-        ("-1", "must be a number of seconds above 0, not '-1', like 5, 0.5 or 500ms"),
-        ("s", "must be a number of seconds above 0, not 's', like 5, 0.5 or 500ms"),
+        ("0,5", "must be a duration, not '0,5': write a point, not a comma"),
+        ("5w", f"must be a duration, not '5w': {DURATION_HINT}"),
+        ("0ms", "must be above 0, not '0ms'"),
+        ("-1", f"must be a duration, not '-1': {DURATION_HINT}"),
+        ("s", f"must be a duration, not 's': {DURATION_HINT}"),
     ],
 )
 def test_a_wrong_duration_is_named_with_the_right_form(text: str, reason: str, run: Run) -> None:
@@ -161,3 +162,15 @@ def test_a_wrong_duration_is_named_with_the_right_form(text: str, reason: str, r
 def test_durations_may_have_a_unit(text: str, value_s: float, client: FakeClient, run: Run) -> None:
     run("get", "k", "--timeout", text)
     assert client.timeout_s == value_s
+
+
+@pytest.mark.parametrize(
+    "line", ["watch reboot --exec", "put a b --ttl", "list room/ --key", "lock heater --ttl"]
+)
+def test_a_last_option_does_not_take_an_earlier_word_as_its_value(line: str, run: Run) -> None:
+    command, *_, option = words = line.split()
+    assert run(*words) == (
+        2,
+        "",
+        f"raftpi: {option} needs a value (see: raftpi {command} --help)\n",
+    )

@@ -130,7 +130,7 @@ def test_a_transaction_is_read_from_json() -> None:
         ({"lease": "a"}, "lease must be a whole number"),
         ({"ttl_s": 0}, "time to live must be a number of seconds above 0"),
         ({"ttl_s": float("nan")}, "time to live"),
-        ({"ttl_s": 10**400}, "time to live"),
+        ({"ttl_s": 10**400}, "time to live can be at most 365 days"),
     ],
 )
 def test_a_wrong_part_of_a_transaction_is_named(document: Document, problem: str) -> None:
