@@ -61,7 +61,14 @@ class Step:
     """
 
     def __init__(self, kind, boards, writes, begun):
-        self.kind = kind
+        self._is_finished, self._report = {
+            "normal": (self._normal, self._report_normal),
+            "lost": (self._lost, self._report_lost),
+            "majority_lost": (self._majority_lost, self._report_majority_lost),
+            "recovered": (self._recovered, self._report_recovered),
+            "leader_lost": (self._leader_lost, self._report_leader_lost),
+            "leader_back": (self._leader_back, self._report_leader_back),
+        }[kind]
         self.boards = boards
         self.writes = writes
         self.first_change = None
@@ -74,7 +81,7 @@ class Step:
         leader = _leader(poll)
         if self.leader_before is None:
             self.leader_before = leader
-        return getattr(self, f"_{self.kind}")(poll, leader, now)
+        return self._is_finished(poll, leader, now)
 
     def _normal(self, poll, leader, _now):
         served = self.writes.count_since(self.begun) >= SERVING_COUNT
@@ -123,7 +130,7 @@ class Step:
     def report(self, poll, is_finished):
         """Return the JSON object to print."""
         names = " and ".join(poll[board][0] for board in self.boards)
-        measured, lines = getattr(self, f"_report_{self.kind}")(poll, names)
+        measured, lines = self._report(poll, names)
         measured = {name: round(seconds * 1000, 1) for name, seconds in measured.items()}
         if not is_finished:
             lines = ["NOT SEEN in time: the expected effect did not occur"]
