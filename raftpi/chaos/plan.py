@@ -44,7 +44,7 @@ CATALOGUE = (
     DrillKind(
         name="kill-leader",
         title="Kill the leader",
-        help="The process of the leader is killed, as in a power failure. The other boards quickly "
+        help="The process of the leader is killed, as in a crash. The other boards quickly "
         "elect a new leader, and no confirmed write is lost.",
         takes=("watchdog",),
     ),
@@ -102,7 +102,7 @@ CATALOGUE = (
     DrillKind(
         name="restart-all",
         title="Restart all boards",
-        help="All processes are killed at the same time, as in a power failure. They restart and "
+        help="All processes are killed at the same time, as in a crash. They restart and "
         "elect a leader, and all confirmed writes are still there.",
         takes=("watchdog",),
     ),
