@@ -21,6 +21,10 @@ class Refused(RaftpiError):
     exit_code = 1
 
 
+class PermissionDenied(Refused):
+    """The key or token lacks a right that the request needs. The message names it."""
+
+
 class Timeout(RaftpiError):
     """No answer came in time. The outcome is unknown: a write may have taken effect or not."""
 

@@ -1,0 +1,138 @@
+"""What a client key or an HTTP token with rights may read and write.
+
+A right is a prefix of the names of keys and locks. Names are bytes and are compared as they are:
+`..`, `/` and `%2F` mean nothing. The right to write includes the right to read, because a write
+with a condition tells the value. The node and the gateway both decide with this module.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import assert_never
+
+from raftpi.command import CompareAndSwap, Delete, Get, List, Operation, Put, Query
+from raftpi.coordination import (
+    ClientCommand,
+    DeletePrefix,
+    EndLease,
+    Lock,
+    LockIsHeld,
+    RevisionIs,
+    StateRead,
+    Transaction,
+    TransactionCondition,
+    Unlock,
+    ValueIs,
+    Watch,
+)
+from raftpi.errors import PermissionDenied, UsageError
+
+# In files and options, this stands for all names. An empty prefix is refused there: it is more
+# often a variable that was not set.
+EVERYTHING = "*"
+_SHOWN_BYTES = 200
+
+Message = (
+    Operation | Query | ClientCommand | TransactionCondition | DeletePrefix | Watch | StateRead
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rights:
+    """The prefixes that may be read and written. `owner` is for messages: `the key sensor`.
+
+    A listing, a watch or a deletion of a prefix is checked like a name: all of it must lie within
+    one right.
+    """
+
+    owner: str
+    read: tuple[bytes, ...] = ()
+    write: tuple[bytes, ...] = ()
+
+    def may_read(self, name: bytes) -> bool:
+        """Return whether this name, and so every name that begins with it, may be read."""
+        return name.startswith(self.read) or name.startswith(self.write)
+
+    def check_read(self, name: bytes) -> None:
+        """Raise PermissionDenied, which names the missing right, unless `may_read`."""
+        if not self.may_read(name):
+            raise self._denied("read", name)
+
+    def check_write(self, name: bytes) -> None:
+        """Raise PermissionDenied, which names the missing right, unless it may be written."""
+        if not name.startswith(self.write):
+            raise self._denied("write", name)
+
+    def check_lease(self, lease: int, names: Iterable[bytes]) -> None:
+        """Raise PermissionDenied unless all keys and locks of a lease may be written."""
+        for name in names:
+            if not name.startswith(self.write):
+                # The name itself may be secret.
+                shown = _shown(name) if self.may_read(name) else "all its keys and locks"
+                raise PermissionDenied(
+                    f"{self.owner} needs the right to write {shown} to use the lease {lease}"
+                )
+
+    def check(self, message: Message) -> None:
+        """Raise PermissionDenied unless all names in a message are allowed.
+
+        This does not check a lease that the message uses: see `lease_of` and `check_lease`.
+        """
+        match message:
+            case Put() | Delete() | CompareAndSwap():
+                self.check_write(message.key)
+            case Get() | ValueIs() | RevisionIs():
+                self.check_read(message.key)
+            case List() | Watch() | StateRead():
+                self.check_read(message.prefix)
+            case DeletePrefix():
+                self.check_write(message.prefix)
+            case Lock() | Unlock():
+                self.check_write(message.name)
+            case LockIsHeld():
+                self.check_read(message.name)
+            case Transaction():
+                if not self.write:
+                    # Even without operations, it would be written to the log of every board.
+                    raise PermissionDenied(f"{self.owner} has no right to write")
+                for condition in message.conditions:
+                    self.check(condition)
+                for operation in message.operations:
+                    self.check(operation)
+            case EndLease():
+                pass
+            case _:
+                assert_never(message)
+
+    def _denied(self, right: str, name: bytes) -> PermissionDenied:
+        shown = _shown(name) if name else "all keys"
+        return PermissionDenied(f"{self.owner} has no right to {right} {shown}")
+
+
+def lease_of(message: Message) -> int:
+    """Return the existing lease that a message uses or ends, or 0."""
+    return message.lease if isinstance(message, Transaction | Lock | Unlock | EndLease) else 0
+
+
+def rights_from(owner: str, read: object, write: object) -> Rights:
+    """Return the rights for two lists of prefixes, as people write them. Raises UsageError."""
+    return Rights(owner=owner, read=_prefixes("read", read), write=_prefixes("write", write))
+
+
+def _prefixes(right: str, texts: object) -> tuple[bytes, ...]:
+    if not isinstance(texts, list | tuple) or not all(isinstance(text, str) for text in texts):
+        raise UsageError(f'{right} must be a list of prefixes, like ["sensors/attic/"]')
+    for text in texts:
+        if not text:
+            raise UsageError(f'{right} has an empty prefix; for all keys, write "{EVERYTHING}"')
+        if text != EVERYTHING and text.endswith(("*", "#")):
+            raise UsageError(f"{right} takes prefixes, not patterns: {text!r} ends with {text[-1]}")
+    try:
+        return tuple(b"" if text == EVERYTHING else text.encode() for text in texts)
+    except UnicodeEncodeError:
+        raise UsageError(f"{right} has a prefix that is not UTF-8") from None
+
+
+def _shown(name: bytes) -> str:
+    """Return a name in quotes and on one line, so that it cannot forge a line of the journal."""
+    text = repr(name[:_SHOWN_BYTES].decode(errors="backslashreplace"))
+    return text + "…" * (len(name) > _SHOWN_BYTES)
