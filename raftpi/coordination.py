@@ -292,6 +292,46 @@ class StatePage:
     has_more: bool = False
 
 
+# --- the query about a lease ---------------------------------------------------------------------
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DescribeLease:
+    """Read the lease `lease`, or if that is 0 the one to which `key` belongs.
+
+    With `with_names`, the names of its keys and locks are wanted too.
+    """
+
+    lease: int = 0
+    key: bytes = b""
+    with_names: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LeaseState:
+    """A lease as the leader sees it. `id` is 0 for a key that belongs to no lease.
+
+    `left_ms` is the time until it ends, unless it is renewed or the leader changes. `locks` are
+    the names of those that it holds or waits for. They and `keys` are sorted.
+    """
+
+    id: int
+    ttl_ms: int = 0
+    left_ms: int = 0
+    keys: tuple[bytes, ...] = ()
+    locks: tuple[bytes, ...] = ()
+
+    @property
+    def ttl_s(self) -> float:
+        """The time to live in seconds."""
+        return self.ttl_ms / 1000
+
+    @property
+    def left_s(self) -> float:
+        """The time that is left in seconds."""
+        return self.left_ms / 1000
+
+
 # --- encoding -------------------------------------------------------------------------------------
 
 # A part is packed as an array of its code and its fields. The codes of commands and results follow
@@ -315,6 +355,9 @@ _PARTS: dict[type, int] = {
 _RESULTS: dict[type, int] = {Changed: 5, ConditionFailed: 6, LockRequested: 7, NoLease: 8}
 _LEADER_COMMANDS = (ExpireLeases, RaiseLevel)
 _COMMAND_CODES = frozenset(_COMMANDS.values())
+# The code follows those of the queries in `command.py`. It is in the second byte.
+_LEASE_QUERY = 3
+LEASE_QUERY_START = bytes([0x94, _LEASE_QUERY])
 
 
 def _types(annotation: Any) -> tuple[type, ...]:
@@ -322,7 +365,17 @@ def _types(annotation: Any) -> tuple[type, ...]:
     return (tuple,) if get_origin(annotation) is tuple else get_args(annotation) or (annotation,)
 
 
-_KINDS = (*_COMMANDS, *_PARTS, *_RESULTS, KeyChange, LockState, Watched, StatePage)
+_KINDS = (
+    *_COMMANDS,
+    *_PARTS,
+    *_RESULTS,
+    KeyChange,
+    LockState,
+    Watched,
+    StatePage,
+    DescribeLease,
+    LeaseState,
+)
 _NAMES = {kind: tuple([field.name for field in fields(kind)]) for kind in _KINDS}
 _TYPES = {kind: tuple([_types(field.type) for field in fields(kind)]) for kind in _KINDS}
 
@@ -431,6 +484,40 @@ def unpack_state_page(data: bytes) -> StatePage:
     """Decode a `StatePage`. Raise ProtocolError if it is malformed."""
     page: StatePage = _unpack_lists(data, StatePage)
     return page
+
+
+def pack_lease_query(query: DescribeLease) -> bytes:
+    """Encode the query. It begins with LEASE_QUERY_START."""
+    packed: bytes = msgpack.packb([_LEASE_QUERY, *_values(query)])
+    return packed
+
+
+def unpack_lease_query(data: bytes) -> DescribeLease:
+    """Decode the query. Raise ProtocolError if it is malformed."""
+    code, *fields = _unpack(data, "query")
+    try:
+        query: DescribeLease = _make(_kind_of(code, {DescribeLease: _LEASE_QUERY}, "query"), fields)
+    except (ValueError, TypeError) as error:
+        raise ProtocolError(f"malformed query: {error}") from error
+    return query
+
+
+def pack_lease_state(state: LeaseState | None) -> bytes:
+    """Encode the answer to `DescribeLease`. None: there is no such lease or key."""
+    packed: bytes = b"" if state is None else msgpack.packb(_values(state))
+    return packed
+
+
+def unpack_lease_state(data: bytes) -> LeaseState | None:
+    """Decode the answer to `DescribeLease`. Raise ProtocolError if it is malformed."""
+    if not data:
+        return None
+    try:
+        state: LeaseState = _make(LeaseState, _unpack(data, "state of a lease"))
+        _check(bytes, *state.keys, *state.locks)
+    except (ValueError, TypeError) as error:
+        raise ProtocolError(f"malformed state of a lease: {error}") from error
+    return state
 
 
 def _unpack_lists(data: bytes, kind: type) -> Any:

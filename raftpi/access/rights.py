@@ -13,6 +13,7 @@ from raftpi.command import CompareAndSwap, Delete, Get, List, Operation, Put, Qu
 from raftpi.coordination import (
     ClientCommand,
     DeletePrefix,
+    DescribeLease,
     EndLease,
     Lock,
     LockIsHeld,
@@ -32,7 +33,14 @@ EVERYTHING = "*"
 _SHOWN_BYTES = 200
 
 Message = (
-    Operation | Query | ClientCommand | TransactionCondition | DeletePrefix | Watch | StateRead
+    Operation
+    | Query
+    | ClientCommand
+    | TransactionCondition
+    | DeletePrefix
+    | Watch
+    | StateRead
+    | DescribeLease
 )
 
 
@@ -84,6 +92,9 @@ class Rights:
                 self.check_read(message.key)
             case List() | Watch() | StateRead():
                 self.check_read(message.prefix)
+            case DescribeLease():
+                # A lease that is not asked for by a key, and its names, may be anybody's.
+                self.check_read(b"" if message.lease or message.with_names else message.key)
             case DeletePrefix():
                 self.check_write(message.prefix)
             case Lock() | Unlock():

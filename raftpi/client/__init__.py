@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from raftpi.client.async_client import AsyncClient
     from raftpi.client.client import Client
     from raftpi.client.key_value_calls import Committed, Entry
+    from raftpi.client.lease_reads import TimeToLive
     from raftpi.client.locks import (
         AsyncElection,
         AsyncLease,
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from raftpi.coordination import (
         DeletePrefix,
         KeyChange,
+        LeaseState,
         LockIsHeld,
         LockState,
         RevisionIs,
@@ -48,12 +50,14 @@ __all__ = [
     "KeyChange",
     "Leader",
     "Lease",
+    "LeaseState",
     "Lock",
     "LockIsHeld",
     "LockState",
     "Offline",
     "Put",
     "RevisionIs",
+    "TimeToLive",
     "ValueIs",
     "Watch",
     "WatchEvent",
@@ -74,12 +78,14 @@ _MODULES = {
     "KeyChange": "raftpi.coordination",
     "Leader": "raftpi.client.locks",
     "Lease": "raftpi.client.locks",
+    "LeaseState": "raftpi.coordination",
     "Lock": "raftpi.client.locks",
     "LockIsHeld": "raftpi.coordination",
     "LockState": "raftpi.coordination",
     "Offline": "raftpi.status",
     "Put": "raftpi.command",
     "RevisionIs": "raftpi.coordination",
+    "TimeToLive": "raftpi.client.lease_reads",
     "ValueIs": "raftpi.coordination",
     "Watch": "raftpi.client.watches",
     "WatchEvent": "raftpi.client.watch_calls",

@@ -8,7 +8,14 @@ from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from os import PathLike
 from typing import TYPE_CHECKING
 
-from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
+from raftpi.client import (
+    cluster_calls,
+    key_value_calls,
+    lease_calls,
+    lease_reads,
+    state_calls,
+    watch_calls,
+)
 from raftpi.client.arguments import (
     duration_in_us,
     endpoints_and_key,
@@ -23,6 +30,7 @@ from raftpi.client.caller import OnPending
 from raftpi.client.connection_events import AsyncConnections
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
 from raftpi.client.known_nodes import Address
+from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import AsyncElection, AsyncLease, AsyncLock, LeaseView, lease_id
 from raftpi.client.watch_calls import WatchState
 from raftpi.client.watches import AsyncWatch
@@ -31,6 +39,7 @@ from raftpi.coordination import (
     ClientCommand,
     ExtendedResult,
     KeyChange,
+    LeaseState,
     LockState,
     TransactionCondition,
     TransactionOperation,
@@ -123,6 +132,9 @@ class AsyncClient:
 
     async def get(self, key: Text) -> Entry | None:
         return await self._run(key_value_calls.get, key, self._timeout_us)
+
+    async def ttl(self, key: Text) -> TimeToLive | None:
+        return await self._run(lease_reads.ttl, key, self._timeout_us)
 
     async def delete(self, key: Text, *, revision: int | None = None) -> bool:
         return await self._run(key_value_calls.delete, key, revision, self._timeout_us)
@@ -238,6 +250,11 @@ class AsyncClient:
         self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None
     ) -> AsyncLease:
         return AsyncLease(self, ttl_in_us(ttl_s), self._pool.in_background(on_lost))
+
+    async def describe_lease(
+        self, lease: LeaseView | int | None = None, *, key: Text | None = None
+    ) -> LeaseState | None:
+        return await self._run(lease_reads.describe_lease, lease, key, self._timeout_us)
 
     def lock(
         self,

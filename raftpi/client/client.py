@@ -11,7 +11,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from types import TracebackType
 
-from raftpi.client import cluster_calls, key_value_calls, lease_calls, state_calls, watch_calls
+from raftpi.client import (
+    cluster_calls,
+    key_value_calls,
+    lease_calls,
+    lease_reads,
+    state_calls,
+    watch_calls,
+)
 from raftpi.client.arguments import (
     duration_in_us,
     endpoints_and_key,
@@ -24,6 +31,7 @@ from raftpi.client.arguments import (
 from raftpi.client.caller import OnPending
 from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
 from raftpi.client.known_nodes import Address
+from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import Election, Lease, LeaseView, Lock, lease_id
 from raftpi.client.pool import ConnectionPool
 from raftpi.client.watch_calls import WatchState
@@ -33,6 +41,7 @@ from raftpi.coordination import (
     ClientCommand,
     ExtendedResult,
     KeyChange,
+    LeaseState,
     LockState,
     TransactionCondition,
     TransactionOperation,
@@ -165,6 +174,16 @@ class Client:
         Raises Refused, Timeout, Unavailable and UsageError.
         """
         return self._run(key_value_calls.get, key, self._timeout_us)
+
+    def ttl(self, key: Text) -> TimeToLive | None:
+        """Return the time to live of `key` and what is left of it, or None if it does not exist.
+
+        `ttl_s` and `left_s` of the result are None if the key does not expire. The time begins anew
+        when the lease of the key is renewed, and when the leader changes.
+
+        Raises Refused (also if the leader runs 0.1.0), Timeout, Unavailable and UsageError.
+        """
+        return self._run(lease_reads.ttl, key, self._timeout_us)
 
     def delete(self, key: Text, *, revision: int | None = None) -> bool:
         """Delete `key` and return True, or return False if there was nothing to delete.
@@ -388,6 +407,18 @@ class Client:
         ttl_us, report = ttl_in_us(ttl_s), self._pool.in_background(on_lost)
         trust = self._run(lease_calls.grant, self._pool.renewed_leases(), ttl_us, self._timeout_us)
         return Lease(self, trust, report)
+
+    def describe_lease(
+        self, lease: LeaseView | int | None = None, *, key: Text | None = None
+    ) -> LeaseState | None:
+        """Return a lease with its times, keys and locks, or None if there is none (linearizable).
+
+        `lease`: a lease or its id. `key`: instead of that, a key that belongs to the lease.
+
+        Raises Refused (also if the leader runs 0.1.0, or the lease has more than 10,000 keys and
+        locks or 4 MiB of names), Timeout, Unavailable and UsageError.
+        """
+        return self._run(lease_reads.describe_lease, lease, key, self._timeout_us)
 
     def lock(
         self,

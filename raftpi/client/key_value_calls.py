@@ -116,6 +116,8 @@ def ask(
     caller: Caller, query: Query, timeout_us: int, on_pending: OnPending | None = None
 ) -> Steps[Listing]:
     """Run a query."""
+    if not isinstance(query, Get | List):
+        raise UsageError(f"{type(query).__name__} is no query of raftpi.command")
     reply, _ = yield from caller.ask_leader(ReadCall(query), max(0, timeout_us), on_pending)
     return unpack_listing(reply.body)
 

@@ -86,14 +86,15 @@ def run_command(
             raise
         raise Refused(
             "locks, leases and transactions need feature level 2. "
-            f"{_leader_name(caller)} runs an older release: "
+            f"{leader_name(caller)} runs an older release: "
             "upgrade it, then run `raftpi upgrade finish`"
         ) from error
     assert isinstance(result, Changed | ConditionFailed | LockRequested | NoLease)
     return result
 
 
-def _leader_name(caller: Caller) -> str:
+def leader_name(caller: Caller) -> str:
+    """Return the name of the node that the caller takes for the leader, for messages."""
     leader = caller.nodes.members.get(caller.nodes.leader)
     return leader.name if leader is not None else "the leader"
 

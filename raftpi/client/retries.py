@@ -33,7 +33,13 @@ from raftpi.command import (
     pack_command,
     pack_query,
 )
-from raftpi.coordination import ClientCommand, pack_extended, unpack_extended
+from raftpi.coordination import (
+    ClientCommand,
+    DescribeLease,
+    pack_extended,
+    pack_lease_query,
+    unpack_extended,
+)
 from raftpi.errors import ProtocolError, RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
@@ -185,8 +191,9 @@ class ReadCall:
     retry = RetryRule.HARMLESS
     needs_commit_index = False
 
-    def __init__(self, query: Query) -> None:
-        self._query = _packed("query", pack_query, query)
+    def __init__(self, query: Query | DescribeLease) -> None:
+        pack = pack_lease_query if isinstance(query, DescribeLease) else pack_query
+        self._query = _packed("query", pack, query)
 
     def begin_session(self, commit_index: int) -> None:
         """Do nothing: a read needs no session."""

@@ -20,6 +20,8 @@ DATA_LIMIT = "the data would exceed the memory limit"
 # What 0.1.0 with feature level 1 answers to a later command. It looks at the first fields before it
 # looks at the code.
 NOT_UNDERSTOOD = ("unknown command code", "malformed command")
+# What 0.1.0 answers to a later query.
+UNKNOWN_QUERY = "unknown query code"
 
 # In the `mischief` of a status, before names of nodes. `web/static/cluster.js` draws cut links by
 # them.

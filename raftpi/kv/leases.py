@@ -5,7 +5,7 @@ All records are immutable, so a snapshot can keep those of its moment while comm
 
 from bisect import bisect_left, bisect_right, insort
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from raftpi.coordination import LockState
@@ -182,6 +182,10 @@ class LeaseTable:
         """Return the first `count` names that begin with `prefix` and come after `after`."""
         begin = max(bisect_left(self._names, prefix), bisect_right(self._names, after))
         return [name for name in self._names[begin : begin + count] if name.startswith(prefix)]
+
+    def locks_of(self, lease: int) -> Collection[bytes]:
+        """Return the names of the locks that a lease holds or waits for, in any order."""
+        return self._locks_of.get(lease, ())
 
     def take_changes(self) -> tuple[list[tuple[int, int]], list[int]]:
         """Return the leases granted since the last call, with their time to live in microseconds.

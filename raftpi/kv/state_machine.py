@@ -6,7 +6,7 @@ must never change.
 """
 
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgpack
@@ -14,6 +14,7 @@ import msgpack
 from raftpi.command import (
     CompareAndSwap,
     Delete,
+    Get,
     Item,
     List,
     Listing,
@@ -25,6 +26,7 @@ from raftpi.command import (
     Written,
     pack_found,
     pack_listing,
+    pack_query,
     pack_result,
     unpack_command,
     unpack_gets,
@@ -38,9 +40,11 @@ from raftpi.coordination import (
     Changed,
     ClientCommand,
     ConditionFailed,
+    DescribeLease,
     ExpireLeases,
     ExtendedResult,
     KeyChange,
+    LeaseState,
     Lock,
     LockRequested,
     NoLease,
@@ -55,7 +59,7 @@ from raftpi.coordination import (
     pack_extended_result,
     unpack_extended,
 )
-from raftpi.errors import NewerVersion, ProtocolError
+from raftpi.errors import NewerVersion, ProtocolError, Refused
 from raftpi.kv.history import History
 from raftpi.kv.leases import (
     CLAIM_MEMORY_BYTES,
@@ -94,6 +98,10 @@ WRONG_LEVEL: bytes = pack_result(Malformed(reason="the feature level of the clus
 # lease could end although its owner lives, while the cluster elects a leader.
 TTL_ELECTION_COUNT = 5
 NOTHING_FOUND: bytes = pack_listing(Listing(items=(), more=False))
+# The most names of keys and locks in the description of a lease. A lease may have any number of
+# locks, and to sort more would take a small board longer than a heartbeat may wait.
+DESCRIBED_COUNT = 10_000
+DESCRIBED_BYTES = 4 * 1024 * 1024
 
 
 class KeyValueMachine:
@@ -367,6 +375,47 @@ class KeyValueMachine:
         """Return whether this lease exists and may be renewed."""
         terms = self._leases.leases.get(lease)
         return terms is not None and terms.is_renewable
+
+    def lease_names(self, lease: int) -> tuple[Collection[bytes], Collection[bytes]] | None:
+        """Return the keys and the locks of a lease in any order, or None if no client can use it.
+
+        They are not copied, and change with the next command.
+        """
+        if lease not in self._leases.leases or lease == self._leases.all_locks_lease:
+            return None
+        return self._store.leased.get(lease, ()), self._leases.locks_of(lease)
+
+    def describe_lease(self, query: DescribeLease) -> LeaseState | None:
+        """Return the lease without its time left, or None if there is no such lease or key.
+
+        Raise Refused if the key is not valid, or the names do not fit into one answer.
+        """
+        lease = query.lease
+        if not lease:
+            refusal = self.query_refusal(pack_query(Get(key=query.key)))
+            if refusal:
+                raise Refused(refusal)
+            if query.key not in self._store:
+                return None
+            lease = self._store.lease_of(query.key)
+            if not lease:
+                return LeaseState(id=0)
+        names = self.lease_names(lease)
+        if names is None:
+            return None
+        keys, locks = names if query.with_names else ((), ())
+        count = len(keys) + len(locks)
+        if count > DESCRIBED_COUNT or sum(map(len, (*keys, *locks))) > DESCRIBED_BYTES:
+            raise Refused(
+                f"the lease {lease} has {count} keys and locks, but a description holds at most "
+                f"{DESCRIBED_COUNT} names and {DESCRIBED_BYTES} bytes"
+            )
+        return LeaseState(
+            id=lease,
+            ttl_ms=self._leases.leases[lease].ttl_ms,
+            keys=tuple(sorted(keys)),
+            locks=tuple(sorted(locks)),
+        )
 
     def changes_since(self, watch: Watch) -> Watched | None:
         """Return the wanted changes, or None if there are none up to the last applied command."""

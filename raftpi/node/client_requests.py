@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import groupby
 
-from raftpi.coordination import is_extended
+from raftpi.coordination import LEASE_QUERY_START, is_extended
 from raftpi.formats import fixed_texts
 from raftpi.formats.units import shown_bytes
 from raftpi.node.data_limit import MemberLimits, PendingGrowth, RefusedCommands
@@ -289,16 +289,29 @@ class ClientRequests:
         machine: StateMachine,
         applied_index: int,
         now_us: int,
-    ) -> None:
+    ) -> Sequence[WaitingRead]:
         """Queue queries that arrived together, or reject them.
 
-        A follower with a leader accepts them too.
+        A follower with a leader accepts them too. Queries about leases are returned instead. They
+        are looked for among the refused ones, so that other reads take no longer.
         """
-        if self._can_read_as_follower(applied_index) or not self._reject_all_if_unavailable(
+        if not self._can_read_as_follower(applied_index) and self._reject_all_if_unavailable(
             requests, applied_index, now_us
         ):
-            refusals = machine.query_refusals([query for _, query in requests])
-            self._queries += self._reject_invalid(requests, refusals)
+            return ()
+        refusals = machine.query_refusals([query for _, query in requests])
+        if not refusals:
+            self._queries += requests
+            return ()
+        about_leases: list[WaitingRead] = []
+        for place, (request, query) in enumerate(requests):
+            if place not in refusals:
+                self._queries.append((request, query))
+            elif query.startswith(LEASE_QUERY_START):
+                about_leases.append((request, query))
+            else:
+                self._outcomes.append(RequestRejected(request=request, reason=refusals[place]))
+        return about_leases
 
     def transfer(
         self, request: object, target_node_id: int, applied_index: int, now_us: int

@@ -5,12 +5,12 @@ batches wait to be written, no job starts, except after several writes in a row 
 `disk_jobs.WriteFairness`). The result of each job goes to `Node.job_done`.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
-from raftpi.coordination import StatePage, StateRead, Watch, Watched
+from raftpi.coordination import DescribeLease, LeaseState, StatePage, StateRead, Watch, Watched
 from raftpi.node.events import NodeEvent
 from raftpi.raft.log import SnapshotMeta
 from raftpi.raft.messages import NodeMessage
@@ -320,6 +320,12 @@ class StateMachine(Protocol):
 
     def is_renewable(self, lease: int) -> bool:
         """Return whether this lease exists and may be renewed."""
+
+    def lease_names(self, lease: int) -> tuple[Collection[bytes], Collection[bytes]] | None:
+        """Return the keys and the locks of a lease, or None if no client can use it."""
+
+    def describe_lease(self, query: DescribeLease) -> LeaseState | None:
+        """Return the lease without its time left, or None. Raise Refused with the reason."""
 
     def changes_since(self, watch: Watch) -> Watched | None:
         """Return the wanted changes, or None if there are none up to the last applied command.

@@ -13,10 +13,11 @@ rule here is needed:
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from heapq import heapify, heappop, heappush
 
-from raftpi.coordination import ExpireLeases, pack_extended
+from raftpi.coordination import ExpireLeases, pack_extended, pack_lease_state, unpack_lease_query
+from raftpi.errors import ProtocolError, Refused
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.node.interfaces import (
     OutcomeUnknown,
@@ -49,6 +50,14 @@ class Renewal:
     arrived_us: int
 
 
+@dataclass(slots=True)
+class LeaseRead:
+    """A request to describe a lease, with its packed query. It waits for a round like a renewal."""
+
+    request: object
+    query: bytes
+
+
 class LeaseTimers:
     """Counts the time of each lease while this node leads. `due_us`: when the next may be over.
 
@@ -58,7 +67,9 @@ class LeaseTimers:
 
     def __init__(self, driver: Driver, add_outcome: Callable[[RequestOutcome], None]) -> None:
         self.due_us = NEVER_US
-        self.renewals: ConfirmedRounds[Renewal] = ConfirmedRounds(driver, RENEWAL_READ_ID)
+        self.renewals: ConfirmedRounds[Renewal | LeaseRead] = ConfirmedRounds(
+            driver, RENEWAL_READ_ID
+        )
         self._driver = driver
         self._add_outcome = add_outcome
         self._term = 0
@@ -121,6 +132,10 @@ class LeaseTimers:
         """Renew a lease from now on, if this node still leads."""
         self.renewals.add(Renewal(request, lease, now_us))
 
+    def describe(self, request: object, query: bytes) -> None:
+        """Answer a packed `DescribeLease`, if this node still leads."""
+        self.renewals.add(LeaseRead(request, query))
+
     def left_us(self, lease: int, now_us: int) -> int:
         """Return what is left of a lease, above 0 until its end is applied. Only a leader knows.
 
@@ -140,11 +155,14 @@ class LeaseTimers:
             self._set_due()
         self._add_outcome(QueryAnswered(request, applied_index, b""))
 
-    def count_renewals(self, machine: StateMachine, applied_index: int) -> None:
-        """Count the renewals that are confirmed, and answer them."""
+    def count_renewals(self, machine: StateMachine, applied_index: int, now_us: int) -> None:
+        """Count the renewals that are confirmed. Answer them, and the reads that are."""
         if not self._is_counting:
             return  # `leadership_lost` answers them
         for _, renewal in self.renewals.take(applied_index):
+            if isinstance(renewal, LeaseRead):
+                self._add_outcome(self._description(renewal, machine, applied_index, now_us))
+                continue
             lease = renewal.lease
             is_known = lease in self._ttls_us and lease not in self._ending
             if is_known and machine.is_renewable(lease):
@@ -183,6 +201,17 @@ class LeaseTimers:
                 for lease in expired:
                     heappush(self._checks, (retry_us, lease))
         self._set_due()
+
+    def _description(
+        self, read: LeaseRead, machine: StateMachine, applied_index: int, now_us: int
+    ) -> RequestOutcome:
+        try:
+            state = machine.describe_lease(unpack_lease_query(read.query))
+        except (ProtocolError, Refused) as error:
+            return RequestRejected(request=read.request, reason=str(error))
+        if state is not None:
+            state = replace(state, left_ms=self.left_us(state.id, now_us) // 1000)
+        return QueryAnswered(read.request, applied_index, pack_lease_state(state))
 
     def _set_due(self) -> None:
         self.due_us = self._checks[0][0] if self._checks and self._is_counting else NEVER_US

@@ -5,8 +5,8 @@ output, then calls `answer` and does the same. The daemon's event loop and the s
 this class.
 """
 
-from collections.abc import Mapping, Sequence
-from itertools import groupby
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, groupby
 from operator import attrgetter
 
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
@@ -290,7 +290,19 @@ class Node:
 
     def ask(self, asked: Sequence[tuple[object, bytes]], now_us: int) -> None:
         """Queue linearizable queries, or reject them. `answer` returns the outcomes."""
-        self._requests.ask(asked, self.machine, self.applied_index, now_us)
+        for request, query in self._requests.ask(asked, self.machine, self.applied_index, now_us):
+            # Only the leader knows how much time a lease has left.
+            if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
+                self._leases.describe(request, query)
+
+    def lease_names(self, lease: int) -> Iterator[bytes] | None:
+        """Return the names of all keys and locks of a lease, or None if no client can use it.
+
+        This is the applied state of this node, without the entries that are still in its log. The
+        names come in any order, and must be read before the node goes on.
+        """
+        names = self.machine.lease_names(lease)
+        return None if names is None else chain(*names)
 
     def transfer(self, request: object, target_node_id: int, now_us: int) -> None:
         """Transfer leadership to a node, or with 0 to the follower with the most up-to-date log."""
@@ -430,7 +442,7 @@ class Node:
         if self._requests.held.confirmed_reads:
             self._requests.decide_held(self.machine, self.applied_index)
         if self._leases.renewals.is_waiting:
-            self._leases.count_renewals(self.machine, self.applied_index)
+            self._leases.count_renewals(self.machine, self.applied_index, now_us)
         if now_us >= self.watches.due_us or self.watches.doubtful.is_waiting:
             self.watches.answer(self.machine, self.applied_index, now_us)
         if self._snapshots.may_be_due or self._replaced_machine is not None:

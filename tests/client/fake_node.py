@@ -9,6 +9,7 @@ import zmq
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import (
     FEATURE_LEVEL,
+    LEASE_QUERY_START,
     EndLease,
     ExpireLeases,
     ExtendedCommand,
@@ -18,8 +19,11 @@ from raftpi.coordination import (
     Watched,
     is_extended,
     pack_extended,
+    pack_lease_state,
     pack_watched,
+    unpack_lease_query,
 )
+from raftpi.errors import Refused
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.status import NodeStatus, pack_status
 from raftpi.system import clock
@@ -285,6 +289,8 @@ class FakeNode:
             return cluster.apply(request)
         if isinstance(request, RenewRequest) and not cluster.machine.is_renewable(request.lease):
             return RejectedReply(request_id=request_id, reason=f"lease {request.lease} has ended")
+        if isinstance(request, QueryRequest) and request.query.startswith(LEASE_QUERY_START):
+            return self._describe_lease(request)
         if isinstance(request, QueryRequest):
             refusal = cluster.machine.query_refusal(request.query)
             if refusal:
@@ -293,6 +299,16 @@ class FakeNode:
                 body = cluster.machine.query(request.query)
                 return replace(self._done(request_id, body), index=cluster.index)
         return self._done(request_id, b"")
+
+    def _describe_lease(self, request: QueryRequest) -> Reply:
+        """Answer as if a quarter of the time to live were left."""
+        try:
+            with self.cluster.lock:
+                state = self.cluster.machine.describe_lease(unpack_lease_query(request.query))
+        except Refused as error:
+            return RejectedReply(request_id=request.request_id, reason=str(error))
+        state = state and replace(state, left_ms=state.ttl_ms // 4)
+        return self._done(request.request_id, pack_lease_state(state))
 
     def _done(self, request_id: int, body: bytes) -> SuccessReply:
         return SuccessReply(request_id=request_id, body=body, index=0, acks=0, voter_count=0)

@@ -23,6 +23,7 @@ def test_the_texts_are_those_of_the_releases():
         "NOT_ANNOUNCED": "was heard of",
         "DATA_LIMIT": "the data would exceed the memory limit",
         "NOT_UNDERSTOOD": ("unknown command code", "malformed command"),
+        "UNKNOWN_QUERY": "unknown query code",
         "BLOCKED_BOTH_WAYS": "cut off from",
         "BLOCKED_IN": "hears nothing of",
         "BLOCKED_OUT": "says nothing to",

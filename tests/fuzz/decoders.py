@@ -200,6 +200,18 @@ DECODERS: dict[str, Decoder] = {
     "extended-result": _message(coordination.unpack_extended_result, "results of level 2"),
     "changes": _message(coordination.unpack_watched, "changes"),
     "state-page": _message(coordination.unpack_state_page, "pages of a state"),
+    "lease-query": Decoder(
+        coordination.unpack_lease_query,
+        [coordination.pack_lease_query(coordination.DescribeLease(lease=7, key=b"k"))],
+        altered_msgpack,
+        (ProtocolError,),
+    ),
+    "lease-state": Decoder(
+        coordination.unpack_lease_state,
+        [coordination.pack_lease_state(coordination.LeaseState(id=7, keys=(b"k",), locks=(b"l",)))],
+        altered_msgpack,
+        (ProtocolError,),
+    ),
     "request": _message(client_protocol.unpack_request, "requests"),
     "frequent-requests": _fast_path(client_protocol.unpack_frequent_requests, "requests"),
     "reply": _message(client_protocol.unpack_reply, "replies"),

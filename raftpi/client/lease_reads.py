@@ -1,0 +1,67 @@
+"""Reading a lease, and the time to live of a key. Nothing is written to the log.
+
+The functions are calls as `caller.py` describes them.
+"""
+
+from dataclasses import dataclass
+
+from raftpi.client.caller import Caller, Steps
+from raftpi.client.key_value_calls import Text, to_bytes
+from raftpi.client.lease_calls import leader_name
+from raftpi.client.locks import LeaseView
+from raftpi.client.retries import ReadCall
+from raftpi.coordination import DescribeLease, LeaseState, unpack_lease_state
+from raftpi.errors import Refused, UsageError
+from raftpi.formats.fixed_texts import UNKNOWN_QUERY
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TimeToLive:
+    """The time to live of a key, and what is left of it. Both are None if it does not expire."""
+
+    ttl_s: float | None
+    left_s: float | None
+
+
+def ttl(caller: Caller, key: Text, timeout_us: int) -> Steps[TimeToLive | None]:
+    """Return the time to live of a key, or None if the key does not exist."""
+    state = yield from _ask(caller, DescribeLease(key=to_bytes(key, "key")), timeout_us)
+    if state is None:
+        return None
+    if not state.id:
+        return TimeToLive(ttl_s=None, left_s=None)
+    return TimeToLive(ttl_s=state.ttl_s, left_s=state.left_s)
+
+
+def describe_lease(
+    caller: Caller, lease: LeaseView | int | None, key: Text | None, timeout_us: int
+) -> Steps[LeaseState | None]:
+    """Return a lease with its names, or None if there is none. See `Client.describe_lease`."""
+    if (lease is None) == (key is None):
+        raise UsageError("give either a lease or a key")
+    if key is not None:
+        query = DescribeLease(key=to_bytes(key, "key"), with_names=True)
+    else:
+        number = lease.id if isinstance(lease, LeaseView) else lease
+        if type(number) is not int or number < 0:
+            raise UsageError("the lease must be a Lease or its id; for a key, write key=...")
+        if not number:
+            return None
+        query = DescribeLease(lease=number, with_names=True)
+    state = yield from _ask(caller, query, timeout_us)
+    return state if state is not None and state.id else None
+
+
+def _ask(caller: Caller, query: DescribeLease, timeout_us: int) -> Steps[LeaseState | None]:
+    try:
+        reply, _ = yield from caller.ask_leader(ReadCall(query), timeout_us)
+    except Refused as error:
+        if not str(error).startswith(UNKNOWN_QUERY):
+            raise
+        name = leader_name(caller)
+        caller.nodes.leader = 0  # it refuses this also as a follower, so the next call must search
+        raise Refused(
+            f"{name} runs an older release, which cannot describe a lease or a time to live: "
+            "upgrade the cluster"
+        ) from error
+    return unpack_lease_state(reply.body)
