@@ -56,6 +56,20 @@ class Rights:
     read: tuple[bytes, ...] = ()
     write: tuple[bytes, ...] = ()
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing at all is allowed."""
+        return not (self.read or self.write)
+
+    def summary(self) -> str:
+        """Return the rights for people: `read 'set-points/'; write 'sensors/'`."""
+        parts = [
+            f"{right} {', '.join(_shown(one) if one else 'all keys' for one in prefixes)}"
+            for right, prefixes in (("read", self.read), ("write", self.write))
+            if prefixes
+        ]
+        return "; ".join(parts) or "no rights"
+
     def may_read(self, name: bytes) -> bool:
         """Return whether this name, and so every name that begins with it, may be read."""
         return name.startswith(self.read) or name.startswith(self.write)

@@ -21,10 +21,13 @@ from raftpi.transport.keys import (
     read_trust,
     write_key,
 )
+from raftpi.transport.rights_file import OWNER_PREFIX, RIGHTS_NAME, read_rights, rights_path
 from raftpi.web.tokens import ADMIN, READ, add_token, remove_token
 
 if TYPE_CHECKING:
     from argparse import Namespace
+
+    from raftpi.access.rights import Rights
 
 KEY_SUFFIX = ".key"
 KEY_MODE = 0o600
@@ -121,7 +124,9 @@ def show(arguments: "Namespace") -> int:
     keys: list[dict[str, str]] = []
     trusted: list[dict[str, str]] = []
     for path in _files(arguments.paths):
-        if path.name.endswith(".toml"):
+        if path.name == RIGHTS_NAME:
+            trusted += _keys_with_rights(path)
+        elif path.name.endswith(".toml"):
             trusted += _trusted_keys(path, read_trust(path))
         else:
             public = read_key(path, group_may_read=True).public
@@ -130,7 +135,7 @@ def show(arguments: "Namespace") -> int:
         print_json({"keys": keys, "trusted": trusted})
         return 0
     rows = [[key["path"], key["user"] or "(not in trusted.toml)", key["public"]] for key in keys]
-    rows += [[row["path"], row["user"], row["public"]] for row in trusted]
+    rows += [[row["path"], row["user"], _shown_key(row)] for row in trusted]
     for line in columns(rows):
         print_line(line)
     return 0
@@ -158,7 +163,7 @@ def owner_ids(text: str) -> tuple[int, int]:
 
 
 def _files(paths: list[str]) -> list[Path]:
-    """Return the files, and for each directory all key files and trusted.toml below it."""
+    """Return the files, and for each directory all key files and lists of keys below it."""
     files: list[Path] = []
     for path in map(Path, paths):
         if not path.is_dir():
@@ -173,9 +178,8 @@ def _files(paths: list[str]) -> list[Path]:
             ]
         except OSError as error:
             raise KeyProblem(f"{error.filename}: {error.strerror}; try again with sudo") from error
-        found = sorted(
-            file for file in within if file.suffix == KEY_SUFFIX or file.name == TRUST_NAME
-        )
+        lists = (TRUST_NAME, RIGHTS_NAME)
+        found = sorted(file for file in within if file.suffix == KEY_SUFFIX or file.name in lists)
         if not found:
             raise KeyProblem(f"{path} contains no key file and no {TRUST_NAME}")
         files += found
@@ -194,12 +198,30 @@ def _trusted_keys(path: Path, trust: Trust) -> list[dict[str, str]]:
     ]
 
 
+def _keys_with_rights(path: Path) -> list[dict[str, str]]:
+    if not os.path.lexists(path):
+        raise KeyProblem(f"{path}: no such file")
+    return [
+        {"path": str(path), "user": _limited(rights), "public": public, "rights": rights.summary()}
+        for public, rights in read_rights(path).items()
+    ]
+
+
+def _limited(rights: "Rights") -> str:
+    return f"limited:{rights.owner.removeprefix(OWNER_PREFIX)}"
+
+
+def _shown_key(row: dict[str, str]) -> str:
+    return f"{row['public']}  {row.get('rights', '')}".rstrip()
+
+
 def _user_of(path: Path, public: str) -> str:
-    """Return the user of a key according to trusted.toml in its directory or the one above."""
+    """Return the user of a key according to the lists in its directory or the one above."""
     for directory in (path.parent, path.parent.parent):
         trust_path = directory / TRUST_NAME
         if trust_path.is_file():
-            return read_trust(trust_path).user_of(public)
+            rights = read_rights(rights_path(trust_path)).get(public)
+            return _limited(rights) if rights else read_trust(trust_path).user_of(public)
     return ""
 
 

@@ -291,20 +291,14 @@ def name_problem(name: object) -> str:
 
 def parse_trust(text: str, source: str) -> Trust:
     """Parse the text of a trusted.toml, called `source` in messages. Raises KeyProblem."""
-    try:
-        document = tomllib.loads(text)
-    except (ValueError, RecursionError) as error:
-        raise KeyProblem(f"{source} is not valid TOML: {error}") from error
-    for name in document:
-        if name not in TABLES:
-            raise KeyProblem(f"{source}: {name}: unknown setting{_suggestion(name, TABLES)}")
+    document = parse_document(text, source, TABLES)
     nodes = tuple(
         _parse_table(TrustedNode, table, where)
-        for where, table in _find_tables(document, "node", text, source)
+        for where, table in find_tables(document, "node", text, source)
     )
     clients = tuple(
         _parse_table(TrustedClient, table, where)
-        for where, table in _find_tables(document, "client", text, source)
+        for where, table in find_tables(document, "client", text, source)
     )
     if not nodes:
         raise KeyProblem(f"{source} has no [[node]]; every member needs one")
@@ -312,17 +306,38 @@ def parse_trust(text: str, source: str) -> Trust:
     return Trust(nodes=nodes, clients=clients)
 
 
+def parse_document(text: str, source: str, tables: tuple[str, ...]) -> dict[str, Any]:
+    """Parse TOML that may only have tables with these names. Raises KeyProblem."""
+    try:
+        document = tomllib.loads(text)
+    except (ValueError, RecursionError) as error:
+        raise KeyProblem(f"{source} is not valid TOML: {error}") from error
+    for name in document:
+        if name not in tables:
+            raise KeyProblem(f"{source}: {name}: unknown setting{suggestion(name, tables)}")
+    return document
+
+
 def read_trust(path: Path) -> Trust:
     """Read a trusted.toml. Raises KeyProblem."""
     try:
-        with path.open("rb") as file:
-            mode = os.fstat(file.fileno()).st_mode
-            data = file.read(TRUST_FILE_BYTES + 1)
+        text = read_public_file(path, TRUST_NAME)
     except FileNotFoundError as error:
         raise KeyProblem(
             f"{path}: no such file. It lists the accepted public keys: copy it from another board, "
             "or create it with: raftpi keys make"
         ) from error
+    return parse_trust(text, str(path))
+
+
+def read_public_file(path: Path, what: str) -> str:
+    """Return the text of a file with public keys. Raises FileNotFoundError and KeyProblem."""
+    try:
+        with path.open("rb") as file:
+            mode = os.fstat(file.fileno()).st_mode
+            data = file.read(TRUST_FILE_BYTES + 1)
+    except FileNotFoundError:
+        raise
     except OSError as error:
         raise KeyProblem(f"{path}: cannot read the file: {error.strerror}") from error
     if mode & stat.S_IWOTH:
@@ -331,9 +346,9 @@ def read_trust(path: Path) -> Trust:
             f"{path}"
         )
     if len(data) > TRUST_FILE_BYTES:
-        raise KeyProblem(f"{path}: not a trusted.toml (larger than 1 MiB)")
+        raise KeyProblem(f"{path}: not a {what} (larger than 1 MiB)")
     try:
-        return parse_trust(data.decode("utf-8-sig"), str(path))
+        return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         raise KeyProblem(f"{path}: not UTF-8; save the file as UTF-8") from error
 
@@ -375,7 +390,7 @@ def _format_table(name: str, row: TrustedNode | TrustedClient) -> list[str]:
     return [f"[[{name}]]", *body, ""]
 
 
-def _find_tables(
+def find_tables(
     document: dict[str, Any], name: str, text: str, source: str
 ) -> list[tuple[str, Any]]:
     """Return every [[name]] table, each with its place as messages call it."""
@@ -402,17 +417,17 @@ def _parse_table(kind: type[Any], table: object, where: str) -> Any:
     names = [f.name for f in fields(kind)]
     for name in table:
         if name not in names:
-            raise KeyProblem(f"{where}: {name}: unknown setting{_suggestion(name, names)}")
+            raise KeyProblem(f"{where}: {name}: unknown setting{suggestion(name, names)}")
     for name in names:
         if name not in table:
             raise KeyProblem(f"{where}: {name} is missing; it needs {', '.join(names)}")
-        problem = _value_problem(name, table[name])
+        problem = value_problem(name, table[name])
         if problem:
             raise KeyProblem(f"{where}: {name} {problem}")
     return kind(**table)
 
 
-def _value_problem(name: str, value: object) -> str:
+def value_problem(name: str, value: object) -> str:
     """Return what is wrong with a value, as the end of a sentence, or "" if nothing is."""
     if name == "id":
         is_whole = isinstance(value, int) and not isinstance(value, bool)
@@ -460,7 +475,7 @@ def _check_unique(
             raise KeyProblem(f"{source}: client {client.name} has two roles; keep one")
 
 
-def _suggestion(name: str, known: Any) -> str:
+def suggestion(name: str, known: Any) -> str:
     import difflib  # imported only for an error, because it would stay in memory
 
     near = difflib.get_close_matches(name, known, n=1)

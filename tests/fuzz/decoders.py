@@ -45,6 +45,7 @@ from raftpi.storage import snapshots, wal_format
 from raftpi.storage.damage import DamageFound
 from raftpi.storage.directory import unpack_identity
 from raftpi.transport import client_protocol, keys, peer_protocol
+from raftpi.transport.rights_file import parse_rights, read_rights
 from raftpi.web.endpoint import Problem, json_object
 from raftpi.web.json_commands import parse_json_command
 from raftpi.web.tokens import read_tokens
@@ -166,6 +167,7 @@ def _parse_command_line(line: list[str]) -> None:
 
 with zipfile.ZipFile(NEWEST / "keys.zip") as _archive:
     _KEYS = {name: _archive.read(name) for name in _archive.namelist()}
+_RIGHTS = b'[[client]]\nname = "attic"\npublic = "%s"\nread = ["*"]\nwrite = ["a/"]\n' % (b"1" * 40)
 with zipfile.ZipFile(NEWEST / "cluster.zip") as _archive:
     _CLUSTER = _archive.read("cluster.json")
 _CONFIG = (NEWEST / "raftpi.toml").read_bytes()
@@ -290,6 +292,7 @@ DECODERS: dict[str, Decoder] = {
     "trusted-keys": _file(
         keys.read_trust, "trusted.toml", _KEYS["trusted.toml"], KeyProblem, [keys.parse_trust]
     ),
+    "rights": _file(read_rights, "rights.toml", _RIGHTS, KeyProblem, [parse_rights]),
     "tokens": _file(read_tokens, "web-tokens.toml", _KEYS["web-tokens.toml"], KeyProblem),
     "configuration": _file(config.load_config, "raftpi.toml", _CONFIG, ConfigurationError),
     "configured-members": _file(config.load_members, "raftpi.toml", _CONFIG, ConfigurationError),
