@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import msgpack
 
 from raftpi.errors import ProtocolError
+from raftpi.text import WithKey
 
 # `raftpi recover` and `raftpi restore` make a new cluster that continues an earlier one. Its log,
 # and so its revisions and the tokens of locks, begin in a later step of this size. So
@@ -128,7 +129,7 @@ Query = Get | List
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Item:
+class Item(WithKey[str]):
     """A key with its value, and the log index of the command that wrote it."""
 
     key: bytes

@@ -16,6 +16,7 @@ import msgpack
 
 from raftpi.command import Delete, Put, Stamp
 from raftpi.errors import ProtocolError
+from raftpi.text import WithKey, WithLockName, WithValue
 
 # The level of a cluster without these commands, and the one that they need.
 FIRST_LEVEL = 1
@@ -232,7 +233,7 @@ class StateRead:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LockState:
+class LockState(WithLockName, WithValue[str]):
     """A lock whose holder has changed at `revision`.
 
     `token` is the revision at which the holder got the lock, or 0 if nobody holds it. `lease`,
@@ -251,7 +252,7 @@ class LockState:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KeyChange:
+class KeyChange(WithKey[str | None]):
     """A key that was written at `revision`, or deleted if `value` is None.
 
     `is_expired`: it was deleted because its lease ended.

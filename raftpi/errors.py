@@ -51,6 +51,10 @@ class UsageError(RaftpiError):
     exit_code = 2
 
 
+class DecodeError(RaftpiError, ValueError):
+    """A key or value was read as text or JSON, but its bytes are not UTF-8 or not JSON."""
+
+
 class LockTaken(Unavailable):
     """Somebody else held the lock until the time to wait was over."""
 

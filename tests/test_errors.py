@@ -25,6 +25,7 @@ EXIT_CODES = {
     "KeyProblem": 16,
     "NotEnoughMemory": 17,
     "ProtocolError": 1,
+    "DecodeError": 1,
 }
 CLASSES: dict[str, type[errors.RaftpiError]] = {
     name: kind

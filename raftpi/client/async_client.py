@@ -28,7 +28,7 @@ from raftpi.client.arguments import (
 from raftpi.client.async_pool import AsyncPool
 from raftpi.client.caller import OnPending
 from raftpi.client.connection_events import AsyncConnections
-from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
+from raftpi.client.key_value_calls import Committed, Entry
 from raftpi.client.known_nodes import Address
 from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import AsyncElection, AsyncLease, AsyncLock, LeaseView, lease_id
@@ -46,6 +46,7 @@ from raftpi.coordination import (
 )
 from raftpi.errors import LeaseLost, LockLost
 from raftpi.status import EntryTimes, NodeStatus, Offline
+from raftpi.text import Text, to_bytes
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 
 if TYPE_CHECKING:

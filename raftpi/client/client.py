@@ -29,7 +29,7 @@ from raftpi.client.arguments import (
     wait_in_us,
 )
 from raftpi.client.caller import OnPending
-from raftpi.client.key_value_calls import Committed, Entry, Text, to_bytes
+from raftpi.client.key_value_calls import Committed, Entry
 from raftpi.client.known_nodes import Address
 from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import Election, Lease, LeaseView, Lock, lease_id
@@ -48,6 +48,7 @@ from raftpi.coordination import (
 )
 from raftpi.errors import LeaseLost, LockLost
 from raftpi.status import EntryTimes, NodeStatus, Offline
+from raftpi.text import Text, to_bytes
 from raftpi.transport.client_protocol import FaultRequest, HeldLog
 from raftpi.transport.keys import ClientKey
 
@@ -61,8 +62,9 @@ class Client:
             revision = client.put("greeting", "hello")
             entry = client.get("greeting")
 
-    Keys and values are given as `str`, which is stored as UTF-8, or as `bytes`. Results are
-    always `bytes`. Writes take effect once, even if the client has to send them several times.
+    Keys and values are given as `str`, which is stored as UTF-8, or as `bytes`. Results have
+    `key` and `value` as `bytes`, and decode them with `key_text`, `text` and `json()`.
+    Writes take effect once, even if the client has to send them several times.
     Reads return the newest committed value, whichever node is asked (they are linearizable).
 
     A call that fails raises one of these exceptions of `raftpi.errors`:

@@ -28,15 +28,14 @@ from raftpi.command import (
 )
 from raftpi.coordination import ClientCommand, ExtendedResult, unpack_extended_result
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
+from raftpi.text import Text, WithKey, to_bytes
 from raftpi.transport.client_protocol import SuccessReply
 
 PAGE_COUNT = 1000
 
-Text = str | bytes
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Entry:
+class Entry(WithKey[str]):
     """A key, its value, and its revision: the log index of the write that set the value."""
 
     key: bytes
@@ -187,15 +186,3 @@ def list_all(caller: Caller, prefix: Text, timeout_us: int) -> Steps[list[Entry]
 
 def _entry(item: Item) -> Entry:
     return Entry(key=item.key, value=item.value, revision=item.revision)
-
-
-def to_bytes(value: Text, what: str) -> bytes:
-    """Return a text as UTF-8, and bytes unchanged. Raises UsageError for other types."""
-    if isinstance(value, str):
-        try:
-            return value.encode()
-        except UnicodeEncodeError as error:
-            raise UsageError(f"the {what} cannot be encoded as UTF-8: {error}") from error
-    if isinstance(value, bytes | bytearray | memoryview):
-        return bytes(value)
-    raise UsageError(f"the {what} must be str or bytes, not {type(value).__name__}")

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client import lease_calls, lock_holder, watch_calls
 from raftpi.client.arguments import ttl_in_us, wait_in_us
-from raftpi.client.key_value_calls import Text, to_bytes
 from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lease_rules import LeaseTrust
 from raftpi.client.lock_holder import LockHolder, NewMutex, Workers
@@ -22,6 +21,7 @@ from raftpi.client.watches import AsyncWatch, Watch
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
 from raftpi.system import clock
+from raftpi.text import Text, WithLockName, WithValue, to_bytes
 
 # Only for type checkers, see `pool_owners.py`.
 if TYPE_CHECKING:
@@ -46,11 +46,14 @@ def _returns_coroutine(method: T) -> T:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Leader:
+class Leader(WithValue[str]):
     """Who leads in an election: the `value` it stands with, and the `token` of its lock."""
 
     value: bytes
     token: int
+
+    def _owner(self) -> str:
+        return f"the leader with the token {self.token}"
 
 
 # --- leases -----------------------------------------------------------------------------------
@@ -235,7 +238,7 @@ async def _await_lost(
 # --- locks ------------------------------------------------------------------------------------
 
 
-class LockView:
+class LockView(WithLockName):
     """What is common to `Lock` and `AsyncLock`.
 
     `token` is a number that grows with every holder of the lock. It is 0 before the lock is held,

@@ -1,0 +1,72 @@
+"""Keys, names and values as text and as JSON."""
+
+import dataclasses
+import pickle
+from decimal import Decimal
+
+import pytest
+
+from raftpi.client import AsyncClient, Entry, KeyChange, Leader, LockState
+from raftpi.command import Item
+from raftpi.errors import DecodeError, RaftpiError
+
+KEY = "küche".encode()
+# What has a value, and how an error names it.
+OWNERS = [
+    (Entry(key=KEY, value=b"", revision=7), "the key 'küche'"),
+    (Item(key=KEY, value=b"", revision=7), "the key 'küche'"),
+    (KeyChange(key=KEY, value=b"", revision=7), "the key 'küche'"),
+    (LockState(name=KEY, revision=7), "the lock 'küche'"),
+    (Leader(value=b"", token=7), "the leader with the token 7"),
+]
+each_owner = pytest.mark.parametrize(("owner", "named"), OWNERS)
+
+
+@each_owner
+def test_a_value_is_read_as_text_and_as_json(owner, named) -> None:
+    assert owner.text == ""
+    owner = dataclasses.replace(owner, value='{"°C": 21.5}'.encode())
+    assert owner.text == '{"°C": 21.5}'
+    assert owner.json() == {"°C": 21.5}
+    assert type(owner.json(parse_float=Decimal)["°C"]) is Decimal
+
+
+@each_owner
+def test_an_error_names_whose_value_it_is(owner, named) -> None:
+    with pytest.raises(DecodeError, match=f"^the value of {named} is not UTF-8") as raised:
+        _ = dataclasses.replace(owner, value=b"\xff").text
+    assert isinstance(raised.value, RaftpiError)
+    assert isinstance(raised.value, ValueError)
+    for value in (b"", b"on", b'"\xff"', b"[" * 1_000_000):
+        with pytest.raises(DecodeError, match=f"^the value of {named} is not JSON"):
+            dataclasses.replace(owner, value=value).json()
+
+
+@each_owner
+def test_the_accessors_are_no_fields(owner, named) -> None:
+    assert not {"text", "json", "key_text", "name_text"} & dataclasses.asdict(owner).keys()
+    assert not hasattr(owner, "__dict__")
+    assert {pickle.loads(pickle.dumps(owner))} == {owner}
+
+
+def test_a_deleted_key_has_no_text_and_no_json() -> None:
+    change = KeyChange(key=KEY, value=None, revision=7)
+    assert (change.key_text, change.text, change.json()) == ("küche", None, None)
+
+
+@pytest.mark.parametrize("kind", [Entry, Item, KeyChange])
+def test_a_key_is_read_as_text(kind) -> None:
+    assert kind(key=KEY, value=b"\xff", revision=7).key_text == "küche"
+    odd = kind(key=b"a\xff", value=b"on", revision=7)
+    assert odd.text == "on"
+    with pytest.raises(DecodeError, match=r"^the key b'a\\xff' is not UTF-8"):
+        _ = odd.key_text
+    with pytest.raises(DecodeError, match=r"^the value of the key b'a\\xff' is not JSON"):
+        odd.json()
+
+
+def test_the_name_of_a_lock_is_read_as_text() -> None:
+    assert LockState(name=KEY, revision=7).name_text == "küche"
+    assert AsyncClient("127.0.0.1:1").lock(KEY).name_text == "küche"
+    with pytest.raises(DecodeError, match=r"^the name of the lock b'\\xff' is not UTF-8"):
+        _ = LockState(name=b"\xff", revision=7).name_text
