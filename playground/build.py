@@ -41,6 +41,7 @@ LEFT_OUT = (
     "fsck",
     "led",
     "local_cluster",
+    "testing",
     "verification/search",
     "web/static",
 )

@@ -1,7 +1,7 @@
 """raftpi, a replicated key-value store for Raspberry Pi boards.
 
-Programs import `raftpi.client`, and from `command`, `coordination`, `errors` and `status`. All
-other modules are internal:
+Programs import `raftpi.client`, and from `command`, `coordination`, `errors` and `status`. Their
+tests use the pytest plugin `testing`. All other modules are internal:
 
 - the algorithm: `raft`
 - a replica around it: `node`, with `kv` and `storage`
@@ -11,6 +11,8 @@ other modules are internal:
 - used by several of these: `formats`, `health` and `system`
 
 docs/ARCHITECTURE.md describes them, and pyproject.toml says which may import which.
+
+PYTEST_DONT_REWRITE: without this word, pytest warns if raftpi was imported before its plugin.
 """
 
 __version__ = "0.2.0"

@@ -16,8 +16,8 @@ from tests.wheel.interpreters import find_interpreters, packages_of_debian
 pytestmark = pytest.mark.slow
 
 INTERPRETERS = find_interpreters()
-# The demo needs textual, which boards do not have.
-DEMO = "raftpi/demo/"
+# These need textual and pytest, which boards do not have.
+OPTIONAL = ("raftpi/demo/", "raftpi/testing/")
 
 
 @pytest.fixture(scope="module", params=sorted(INTERPRETERS))
@@ -55,7 +55,7 @@ def test_every_module_can_be_imported(programs: Path, wheel: Path) -> None:
     names = [
         name
         for name in sorted(files_of(wheel))
-        if name.endswith(".py") and not name.startswith(DEMO)
+        if name.endswith(".py") and not name.startswith(OPTIONAL)
     ]
     modules = [
         name.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
