@@ -666,8 +666,9 @@ class Client:
         `down_ms`: after how many milliseconds it starts again; 0 means as soon as its supervisor
         (systemd) restarts it, or after one second if it has none.
 
-        The same permissions are needed as for `chaos`. Raises Refused, Timeout, Unavailable if
-        there is no connection to the node, and UsageError if there is no such member.
+        Like `chaos`, it needs the same machine or an admin key. Raises Refused, Timeout,
+        Unavailable if there is no connection to the node, and UsageError if there is no such
+        member.
         """
         self._run(cluster_calls.crash, node, down_ms, self._timeout_us)
 

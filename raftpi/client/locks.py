@@ -72,10 +72,12 @@ class LeaseView:
 
     @property
     def id(self) -> int:
+        """The number of the lease."""
         return self._held_trust().lease
 
     @property
     def ttl_s(self) -> float:
+        """The time to live, which may be longer than requested."""
         return self._held_trust().ttl_us / 1_000_000
 
     @property
@@ -260,6 +262,7 @@ class LockView(WithLockName):
 
     @property
     def token(self) -> int:
+        """A number that grows with every holder."""
         return self._holder.token
 
     @property
