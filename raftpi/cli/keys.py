@@ -5,6 +5,7 @@ only contains its hash.
 """
 
 import os
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,7 +23,7 @@ from raftpi.transport.keys import (
     write_key,
 )
 from raftpi.transport.rights_file import OWNER_PREFIX, RIGHTS_NAME, read_rights, rights_path
-from raftpi.web.tokens import ADMIN, READ, add_token, remove_token
+from raftpi.web.tokens import ADMIN, LIMITED, READ, add_token, read_tokens, remove_token
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -226,24 +227,66 @@ def _user_of(path: Path, public: str) -> str:
 
 
 def web_token(arguments: "Namespace") -> int:
-    """Create a token for a user, or delete it with --remove."""
-    name, role = arguments.name, ADMIN if arguments.admin else READ
-    problem = name_problem(name)
-    if problem:
+    """Create a token for a user, delete it with --remove, or show all with --list."""
+    name, read, write = arguments.name, arguments.read, arguments.write
+    if (read or write) and (arguments.admin or arguments.remove):
+        raise UsageError("--read and --write cannot be combined with --admin or --remove")
+    if arguments.list:
+        if name is not None or read or write or arguments.admin or arguments.remove:
+            raise UsageError("--list shows all tokens; it takes no NAME and changes nothing")
+    elif name is None:
+        raise UsageError("NAME is missing; to see all tokens, use --list")
+    elif problem := name_problem(name):
         raise UsageError(f"the name {problem}, not {name!r}")
     path = Path(arguments.file) if arguments.file else _configured_path(arguments.config)
+    if arguments.list:
+        _list_tokens(path, as_json=arguments.json)
+        return 0
     if arguments.remove:
         remove_token(path, name)
         print_note(f"the token of {name} was deleted from {path}")
         return 0
-    secret = add_token(path, name, role)
+    role = ADMIN if arguments.admin else LIMITED if read or write else READ
+    secret = add_token(path, name, role, read, write)
     if arguments.json:
-        print_json({"name": name, "role": role, "token": secret, "path": str(path)})
+        print_json({**_token_document(name, role, read, write), "token": secret, "path": str(path)})
         return 0
-    permission = "read and change everything" if role == ADMIN else "only read"
+    permission = _permission(role, read, write)
     print_note(f"this token allows {name} to {permission}; it is not shown again ({path})")
     print_line(secret)
     return 0
+
+
+def _list_tokens(path: Path, *, as_json: bool) -> None:
+    tokens = read_tokens(path)
+    if as_json:
+        documents = [_token_document(one.name, one.role, one.read, one.write) for one in tokens]
+        print_json({"tokens": documents, "path": str(path)})
+        return
+    rows = [[one.name, one.role, _permission(one.role, one.read, one.write)] for one in tokens]
+    for line in columns(rows):
+        print_line(line)
+    if not tokens:
+        print_note(f"{path} has no tokens")
+
+
+def _token_document(
+    name: str, role: str, read: Sequence[str], write: Sequence[str]
+) -> dict[str, object]:
+    prefixes = {"read": read, "write": write} if role == LIMITED else {}
+    return {"name": name, "role": role, **prefixes}
+
+
+def _permission(role: str, read: Sequence[str], write: Sequence[str]) -> str:
+    """Return what a token allows, to follow "may"."""
+    if role != LIMITED:
+        return "read and change everything" if role == ADMIN else "only read"
+    parts = [
+        f"{right} {', '.join(map(repr, prefixes))}"
+        for right, prefixes in (("write", write), ("read", read))
+        if prefixes
+    ]
+    return " and ".join(parts) or "see only the status"
 
 
 def _configured_path(config: str) -> Path:

@@ -173,6 +173,8 @@ class AccessControl:
         if holder is not None and is_log_in:
             cookie = cookie_with(secret, is_encrypted=scope["scheme"] == "https")
             raise GuardResponse(303, "", {b"location": b"/", b"set-cookie": cookie})
+        if holder is not None and holder.role == "limited":
+            raise GuardResponse(403, "this gateway does not check rights")
         if holder is not None:
             return holder.name, holder.role
         if scope["path"] == HEALTH:

@@ -1,34 +1,49 @@
-"""The token file of the HTTP gateway. It holds the hash, the name and the role of each token.
+"""The token file of the HTTP gateway. It holds the hash, name, role and rights of each token.
 
 A token is 32 random bytes and not a chosen password, so a single round of SHA-256 protects it.
 """
 
 import hmac
+import json
 import os
 import secrets
 import tomllib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from hashlib import sha256
 from pathlib import Path
+from typing import Any
 
+from raftpi.access.rights import Rights, rights_from
 from raftpi.config.schema import NAME_PATTERN
-from raftpi.errors import KeyProblem
+from raftpi.errors import KeyProblem, UsageError
 from raftpi.system.durable_file import replace_file
 
-ADMIN, READ = "admin", "read"
+# 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
+ADMIN, READ, LIMITED = "admin", "read", "limited"
 HEAD = """# Who may use this board's HTTP gateway. `raftpi web-token` writes this file.
 # Only hashes are stored. To revoke a token, delete its table. Changes apply at once.
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Token:
-    """A valid token; `role` is "admin" or "read", `sha256` the hash in hexadecimal."""
+    """A valid token; `sha256` is its hash in hexadecimal.
+
+    `role` is "admin", "read" or "limited". Only the last has the prefixes `read` and `write`.
+    """
 
     name: str
     role: str
     sha256: str
+    read: tuple[str, ...] = ()
+    write: tuple[str, ...] = ()
+
+    @cached_property
+    def rights(self) -> Rights:
+        """What the prefixes allow."""
+        return rights_from(f"the token {self.name}", self.read, self.write)
 
 
 class Tokens:
@@ -45,6 +60,13 @@ class Tokens:
 
     def holder(self, secret: bytes) -> Token | None:
         """Return the entry of this token, or None. The time does not depend on the token."""
+        return self._find(sha256(secret).hexdigest())
+
+    def is_unchanged(self, token: Token) -> bool:
+        """Return whether a token is still valid, with the same role and rights."""
+        return self._find(token.sha256) == token
+
+    def _find(self, digest: str) -> Token | None:
         version = file_version(self._path)
         if version != self._version:
             self._version = version
@@ -53,7 +75,6 @@ class Tokens:
             except KeyProblem as error:
                 self._report(f"the old web tokens stay valid: {error}")
         found = None
-        digest = sha256(secret).hexdigest()
         for token in self._tokens:
             if hmac.compare_digest(digest, token.sha256):
                 found = token
@@ -82,13 +103,18 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
     return tuple(_token(path, table) for table in tables)
 
 
-def add_token(path: Path, name: str, role: str) -> str:
+def add_token(
+    path: Path, name: str, role: str, read: Sequence[str] = (), write: Sequence[str] = ()
+) -> str:
     """Create a token and return it. An older one with the same name becomes invalid.
 
-    Only its hash is stored, so it cannot be shown again. Raises KeyProblem.
+    Only its hash is stored, so it cannot be shown again. `read` and `write` are the prefixes for
+    the role "limited". Raises KeyProblem, and UsageError for an invalid prefix.
     """
+    rights_from(name, read, write)
     secret = secrets.token_urlsafe(32)
-    token = Token(name=name, role=role, sha256=sha256(secret.encode()).hexdigest())
+    digest = sha256(secret.encode()).hexdigest()
+    token = Token(name=name, role=role, sha256=digest, read=tuple(read), write=tuple(write))
     _write(path, (*_others(path, name), token))
     return secret
 
@@ -108,10 +134,7 @@ def _others(path: Path, name: str) -> tuple[Token, ...]:
 
 def _write(path: Path, tokens: tuple[Token, ...]) -> None:
     """Replace the file. It keeps its owner and mode. Only its owner can read a new file."""
-    tables = [
-        f'\n[[token]]\nname = "{token.name}"\nrole = "{token.role}"\nsha256 = "{token.sha256}"\n'
-        for token in tokens
-    ]
+    tables = [_table(token) for token in tokens]
     try:
         owner, mode = None, 0o600
         if path.exists():
@@ -121,6 +144,18 @@ def _write(path: Path, tokens: tuple[Token, ...]) -> None:
     except OSError as error:
         text = f"{path}: cannot write the file: {error.strerror}; try it with sudo"
         raise KeyProblem(text) from error
+
+
+def _table(token: Token) -> str:
+    text = f'\n[[token]]\nname = "{token.name}"\nrole = "{token.role}"\nsha256 = "{token.sha256}"\n'
+    if token.role == LIMITED:
+        text += f"read = {_toml_list(token.read)}\nwrite = {_toml_list(token.write)}\n"
+    return text
+
+
+def _toml_list(texts: Sequence[str]) -> str:
+    # TOML has the escapes of JSON, except for surrogate pairs, and needs one for DEL too.
+    return json.dumps(texts, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def file_version(path: Path) -> tuple[int, int] | None:
@@ -134,11 +169,21 @@ def file_version(path: Path) -> tuple[int, int] | None:
 
 def _token(path: Path, table: object) -> Token:
     match table:
-        case {"name": str(name), "role": "admin" | "read" as role, "sha256": str(digest), **rest}:
+        case {"name": str(name), "role": str(role), "sha256": str(digest), **rest}:
+            read: Any = rest.pop("read", []) if role == LIMITED else []
+            write: Any = rest.pop("write", []) if role == LIMITED else []
             is_hash = len(digest) == 64 and set(digest) <= set("0123456789abcdef")
-            if NAME_PATTERN.fullmatch(name) and is_hash and not rest:
-                return Token(name=name, role=role, sha256=digest)
+            is_role = role in (ADMIN, READ, LIMITED)
+            if NAME_PATTERN.fullmatch(name) and is_role and is_hash and not rest:
+                try:
+                    rights_from(name, read, write)
+                except UsageError as error:
+                    raise KeyProblem(f"{path}: the token {name}: {error}") from None
+                return Token(
+                    name=name, role=role, sha256=digest, read=tuple(read), write=tuple(write)
+                )
     raise KeyProblem(
-        f'{path}: every [[token]] needs a name, a role ("admin" or "read") and a sha256, and '
-        "nothing else: create it with: raftpi web-token NAME"
+        f'{path}: every [[token]] needs a name, a role ("admin", "read" or "limited") and a '
+        'sha256, and nothing else but `read` and `write` for "limited": create it with: '
+        "raftpi web-token NAME"
     )

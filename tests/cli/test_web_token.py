@@ -56,3 +56,38 @@ def test_an_invalid_user_name_is_a_usage_error(run: Run, path: Path) -> None:
     assert code == 2
     assert "letters" in err
     assert not path.exists()
+
+
+def test_the_list_shows_who_has_which_rights(run: Run, path: Path) -> None:
+    file = ("--file", str(path))
+    run("web-token", "anna", "--admin", *file)
+    run("web-token", "bert", *file)
+    run("web-token", "attic", "--write", "attic/", "--read", "a\nb", "--read", "set/", *file)
+    code, out, _ = run("web-token", "--list", *file)
+    assert code == 0
+    assert [" ".join(line.split()) for line in out.splitlines()] == [
+        "anna admin read and change everything",
+        "bert read only read",
+        "attic limited write 'attic/' and read 'a\\nb', 'set/'",
+    ]
+    assert json.loads(run("web-token", "--list", "--json", *file)[1])["tokens"][1:] == [
+        {"name": "bert", "role": "read"},
+        {"name": "attic", "role": "limited", "read": ["a\nb", "set/"], "write": ["attic/"]},
+    ]
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        (),
+        ("anna", "--list"),
+        ("anna", "--read", ""),
+        ("anna", "--write", "attic/*"),
+        ("anna", "--write", "\udcff"),
+        ("anna", "--admin", "--read", "attic/"),
+        ("anna", "--remove", "--write", "attic/"),
+    ],
+)
+def test_unclear_rights_change_nothing(run: Run, path: Path, words: tuple[str, ...]) -> None:
+    assert run("web-token", *words, "--file", str(path))[0] == 2
+    assert not path.exists()

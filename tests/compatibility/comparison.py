@@ -47,6 +47,8 @@ def lost(released: Any, today: Any, where: str = "") -> Iterator[str]:
 
 
 def _is_wider(name: str, released: Any, today: Any) -> bool:
+    if name == "words":  # a required argument may become optional
+        return (released, today) == (1, "?")
     if name in LIMITS_BELOW:
         return bool(today <= released)
     return bool(name in LIMITS_ABOVE and today >= released)

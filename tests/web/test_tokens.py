@@ -75,6 +75,15 @@ def test_if_the_file_becomes_invalid_the_old_tokens_stay_valid(path: Path) -> No
     assert reports[0].startswith(f"the old web tokens stay valid: {path} is not valid TOML")
 
 
+def test_any_prefix_is_stored_as_it_is(path: Path) -> None:
+    prefixes = ('a"]\nrole = "admin', "b\\", "\\u0041", "\r\t\0\x1b\x7f\x85", "Küche/🌡/", "'''")
+    add_token(path, "sensor", "limited", read=prefixes, write=["*"])
+    add_token(path, "anna", "admin")  # writes the first one again
+    sensor, _ = read_tokens(path)
+    assert (sensor.role, sensor.read, sensor.write) == ("limited", prefixes, ("*",))
+    assert sensor.rights.read == tuple(prefix.encode() for prefix in prefixes)
+
+
 HASH = "0" * 64
 
 
@@ -82,6 +91,10 @@ HASH = "0" * 64
     ("text", "message"),
     [
         ("[[token", "not valid TOML"),
+        (f"[[token]]\nname = 'a'\nrole = 'read'\nsha256 = '{HASH}'\nread = ['a/']", "every"),
+        (f"[[token]]\nname = 'a'\nrole = 'admin'\nsha256 = '{HASH}'\nwrite = []", "every"),
+        (f"[[token]]\nname = 'a'\nrole = 'limited'\nsha256 = '{HASH}'\nread = 'a/'", "a list"),
+        (f"[[token]]\nname = 'a'\nrole = 'limited'\nsha256 = '{HASH}'\nwrite = ['']", "empty"),
         ("token = 1", "only contain \\[\\[token\\]\\] tables"),
         ("[[client]]\nname = 'a'", "only contain \\[\\[token\\]\\] tables"),
         ("[[token]]\nname = 'a'\nrole = 'admin'", "every \\[\\[token\\]\\] needs"),

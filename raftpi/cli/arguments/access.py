@@ -131,13 +131,26 @@ def add_web_token(commands: Commands) -> None:
     example = "sudo raftpi web-token anna --admin"
     token = bare_command(commands, "web-token", text, example, run.web_token)
     token.add_argument(
-        "name", metavar="NAME", help="name of the user; replaces the user's earlier token"
+        "name",
+        metavar="NAME",
+        nargs="?",
+        help="name of the user; replaces the user's earlier token",
     )
     token.add_argument(
         "--admin",
         action="store_true",
         help="also allow changes and fault injection, not only reading",
     )
+    for right, allowed in (("read", "read"), ("write", "write and read")):
+        token.add_argument(
+            f"--{right}",
+            action="append",
+            default=[],
+            metavar="PREFIX",
+            help=f"limit the token: it may {allowed} the keys and locks that begin with PREFIX "
+            "('*': all); may be repeated",
+        )
+    token.add_argument("--list", action="store_true", help="show who has which rights")
     token.add_argument(
         "--remove", action="store_true", help="delete the user's token; takes effect at once"
     )
