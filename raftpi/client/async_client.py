@@ -28,6 +28,7 @@ from raftpi.client.arguments import (
 from raftpi.client.async_pool import AsyncPool
 from raftpi.client.caller import OnPending
 from raftpi.client.connection_events import AsyncConnections
+from raftpi.client.debugging import in_brackets
 from raftpi.client.key_value_calls import Committed, Entry
 from raftpi.client.known_nodes import Address
 from raftpi.client.lease_reads import TimeToLive
@@ -93,6 +94,10 @@ class AsyncClient:
     @key.setter
     def key(self, key: "ClientKey | None") -> None:
         self._pool.key = key
+
+    @in_brackets
+    def __repr__(self) -> str:
+        return f"{','.join(self._pool.endpoints)} {'closed' if self._pool.is_closed else 'open'}"
 
     async def __aenter__(self) -> "AsyncClient":
         return self

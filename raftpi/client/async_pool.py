@@ -41,7 +41,7 @@ class AsyncPool:
         timeout_us: int,
         connections: AsyncConnections | None,
     ) -> None:
-        self._endpoints = endpoints
+        self.endpoints = endpoints
         self.key = key
         self.timeout_us = timeout_us
         self._given_connections = connections
@@ -90,7 +90,7 @@ class AsyncPool:
         connections, caller = self._connect(), self._watch_caller
         if caller is None or caller.is_done.is_set():
             caller = self._watch_caller = BackgroundCaller(
-                connections, self._endpoints, lambda: self.is_closed, self._latest
+                connections, self.endpoints, lambda: self.is_closed, self._latest
             )
             caller.start(caller.watch_beginnings(self.timeout_us))
 
@@ -102,7 +102,7 @@ class AsyncPool:
         if self._idle:
             caller = self._idle.pop()
         else:
-            caller = AsyncCaller(connections, self._endpoints, lambda: self.is_closed, self._latest)
+            caller = AsyncCaller(connections, self.endpoints, lambda: self.is_closed, self._latest)
         self._busy.add(caller)
         try:
             return await caller.run(call(caller, *args, **kwargs))
@@ -114,7 +114,7 @@ class AsyncPool:
         """Return the leases of this client. From the first call on, they are renewed."""
         if self._lease_caller is None:
             caller = self._lease_caller = BackgroundCaller(
-                self._connect(), self._endpoints, self.leases.is_interrupted, self._latest
+                self._connect(), self.endpoints, self.leases.is_interrupted, self._latest
             )
             caller.start(lease_calls.background_calls(caller, self.leases))
         return self.leases

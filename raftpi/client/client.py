@@ -29,6 +29,7 @@ from raftpi.client.arguments import (
     wait_in_us,
 )
 from raftpi.client.caller import OnPending
+from raftpi.client.debugging import in_brackets
 from raftpi.client.key_value_calls import Committed, Entry
 from raftpi.client.known_nodes import Address
 from raftpi.client.lease_reads import TimeToLive
@@ -109,12 +110,17 @@ class Client:
     def key(self, key: "ClientKey | None") -> None:
         self._pool.key = key
 
+    @in_brackets
+    def __repr__(self) -> str:
+        return f"{','.join(self._pool.endpoints)} {'closed' if self._pool.is_closed else 'open'}"
+
     def __del__(self) -> None:
         """Close the connections of a client that was never closed."""
         # Without the pool, the constructor has failed.
         if hasattr(self, "_pool") and not self._pool.is_closed:
+            text = f"unclosed client {self!r}"
             self.close()
-            warnings.warn(f"unclosed client {self!r}", ResourceWarning, source=self, stacklevel=2)
+            warnings.warn(text, ResourceWarning, source=self, stacklevel=2)
 
     def __enter__(self) -> "Client":
         return self

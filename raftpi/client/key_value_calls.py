@@ -7,6 +7,7 @@ documents.
 from dataclasses import dataclass
 
 from raftpi.client.caller import Caller, OnPending, Steps
+from raftpi.client.debugging import debug
 from raftpi.client.retries import ReadCall, WriteCall
 from raftpi.command import (
     CompareAndSwap,
@@ -102,6 +103,7 @@ def commit(
                 "outcome unknown: the cluster no longer stores this client's session, "
                 "so it cannot tell whether the command was executed"
             )
+        debug("retries", "trying again: the cluster no longer stores this client's session")
 
 
 def _unpack_any_result(data: bytes) -> Result | ExtendedResult:

@@ -6,6 +6,7 @@ Nothing here uses the network.
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from raftpi.client.debugging import debug
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Unavailable, UsageError
 from raftpi.formats import fixed_texts
@@ -69,6 +70,7 @@ class KnownNodes:
         self.given = tuple(endpoints)
         self.members: dict[int, Address] = {}
         self.leader = 0
+        self._last_leader = 0
         self._answered: dict[int, str] = {}
         self._silent: list[str] = []
 
@@ -81,6 +83,14 @@ class KnownNodes:
         self._answered[discovery.node_id] = endpoint
         if endpoint in self._silent:
             self._silent.remove(endpoint)
+
+    def set_leader(self, node_id: int) -> None:
+        """Regard this node as the leader, and log it if the last one was another."""
+        if node_id != self._last_leader:
+            before = f"node {self._last_leader}" if self._last_leader else "none known"
+            endpoint = self.endpoint_of(node_id)
+            debug("leader", "the leader is node %d at %s (before: %s)", node_id, endpoint, before)
+        self.leader = self._last_leader = node_id
 
     def mark_silent(self, endpoint: str) -> None:
         """Record that this endpoint did not answer, so that it is asked last."""

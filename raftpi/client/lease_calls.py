@@ -10,6 +10,7 @@ from contextlib import suppress
 from weakref import WeakSet
 
 from raftpi.client.caller import FOREVER_US, Caller, OnPending, ReplyReceived, Steps
+from raftpi.client.debugging import debug
 from raftpi.client.key_value_calls import PAGE_COUNT, commit, list_page
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
 from raftpi.client.retries import PlainCall
@@ -341,6 +342,8 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
             for endpoint in caller.nodes.endpoints():  # to learn the other members
                 caller.send(endpoint, DiscoverRequest(request_id=caller.next_id()), now_us)
         for trust in due:
+            if not trust.is_confirmed:
+                debug("retries", "trying again: no node has renewed the lease %d", trust.lease)
             is_first = trust.is_confirmed and leases.leader
             for endpoint in [leases.leader] if is_first else caller.nodes.endpoints():
                 request_id = caller.next_id()

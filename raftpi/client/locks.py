@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client import lease_calls, lock_holder, watch_calls
 from raftpi.client.arguments import ttl_in_us, wait_in_us
+from raftpi.client.debugging import in_brackets, shown_name
 from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lease_rules import LeaseTrust
 from raftpi.client.lock_holder import LockHolder, NewMutex, Workers
@@ -69,6 +70,14 @@ class LeaseView:
     _trust: LeaseTrust | None = None
     _listener: Callable[[], None] | None = None
     _is_closed = False
+
+    @in_brackets
+    def __repr__(self) -> str:
+        if self._trust is None:
+            return "not granted"
+        left_s = self.left_s
+        state = f"held left_s={left_s:.1f}" if left_s else f"lost ({self._trust.loss})"
+        return f"id={self.id} ttl_s={self.ttl_s:g} {'closed' if self._is_closed else state}"
 
     @property
     def id(self) -> int:
@@ -260,6 +269,10 @@ class LockView(WithLockName):
         value = to_bytes(value, "value")
         self._holder = LockHolder(self.name, value, ttl_us, wait_us, on_lost, new_mutex)
 
+    @in_brackets
+    def __repr__(self) -> str:
+        return f"{shown_name(self.name)} ttl_s={self.ttl_s:g} {_state_of(self._holder)}"
+
     @property
     def token(self) -> int:
         """A number that grows with every holder."""
@@ -293,6 +306,16 @@ class LockView(WithLockName):
     def _check_at_exit(self, kind: type[BaseException] | None) -> None:
         if kind is None and not self._holder.is_released:
             self.check()
+
+
+def _state_of(holder: LockHolder) -> str:
+    """Describe a lock. This takes no mutex, so it never waits."""
+    now_us, claim = clock.now_us(), holder.claim
+    if left_us := holder.left_us(now_us):
+        return f"held token={holder.token} left_s={left_us / 1_000_000:.1f}"
+    if holder.is_in_use(now_us):
+        return "waiting"
+    return "not held" if claim is None or not claim.token else f"lost ({claim.lease.loss})"
 
 
 class Lock(LockView):
@@ -480,6 +503,14 @@ class ElectionView:
         self._ttl_s = ttl_s
         # Of each `stand` that waits or leads.
         self._holders: list[LockHolder] = []
+
+    @in_brackets
+    def __repr__(self) -> str:
+        now_us, holders = clock.now_us(), list(self._holders)
+        state = "waiting" if any(one.is_in_use(now_us) for one in holders) else "not standing"
+        if any(one.left_us(now_us) for one in holders):
+            state = "leading"
+        return f"{shown_name(self._name)} ttl_s={self._ttl_us / 1_000_000:g} {state}"
 
     def _add(self, lock: LockView, workers: Workers) -> None:
         """Let `resign` know this lock. Raises UsageError if these workers lead already."""

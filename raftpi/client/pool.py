@@ -38,7 +38,7 @@ class ConnectionPool:
     """
 
     def __init__(self, endpoints: tuple[str, ...], key: ClientKey | None, timeout_us: int) -> None:
-        self._endpoints = endpoints
+        self.endpoints = endpoints
         self.key = key
         self.timeout_us = timeout_us
         self._latest = LatestCluster()
@@ -105,7 +105,7 @@ class ConnectionPool:
                 connection = self._idle.pop()
             except IndexError:
                 connection = ClusterConnection(
-                    shared_context(), self._endpoints, closing.is_set, self.key, self._latest
+                    shared_context(), self.endpoints, closing.is_set, self.key, self._latest
                 )
             self._busy[connection] = threading.get_ident()
         # Any exception but ours interrupts the call, and its session may have a command pending.
@@ -137,7 +137,7 @@ class ConnectionPool:
             if self._lease_thread is None and not self._closing.is_set():
                 connection = ClusterConnection(
                     shared_context(),
-                    self._endpoints,
+                    self.endpoints,
                     self.leases.is_interrupted,
                     self.key,
                     self._latest,

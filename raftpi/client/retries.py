@@ -15,6 +15,7 @@ from enum import Enum
 from random import Random
 from typing import Protocol
 
+from raftpi.client.debugging import debug
 from raftpi.client.known_nodes import (
     EARLIER_CLUSTER,
     KnownNodes,
@@ -460,12 +461,15 @@ class RetryingCall:
         elif isinstance(reply, client_protocol.RejectedReply):
             self.failure = Refused(reply.reason)
         elif isinstance(reply, NotLeaderReply):
+            debug("retries", "trying again: %s answered %r", endpoint, reply.reason)
             self._last_replies[endpoint] = last_reply_of(reply)
             self._try_elsewhere(endpoint, reply.leader, now_us)
         elif isinstance(reply, UnknownOutcomeReply):
             self._may_have_run = self._may_have_run or self._call.retry is not RetryRule.HARMLESS
             if self._call.retry is RetryRule.NEVER:
                 self.give_up("from the node that started it")
+            else:
+                debug("retries", "trying again: %s lost its leadership meanwhile", endpoint)
             self._try_elsewhere(endpoint, reply.leader, now_us)
         else:
             self.received_garbage(endpoint, now_us)
@@ -494,6 +498,9 @@ class RetryingCall:
         self._avoid_until_us[endpoint] = now_us + min(AVOID_US << min(count, 10), AVOID_MAX_US)
         if self._may_have_run and self._call.retry is RetryRule.NEVER:
             self.give_up("before the connection dropped")
+        if count == 1 and not self.is_over:
+            why = "it is not raftpi" if endpoint in self._foreign else reason or "no connection"
+            debug("retries", "trying other nodes: %s failed: %s", endpoint, why)
         if endpoint == leader:
             self._nodes.leader = 0
             self._begin_search(now_us)
@@ -549,6 +556,7 @@ class RetryingCall:
                 return [question]
             if not attempt.is_call and now_us < attempt.asked_us + REQUEST_TIMEOUT_US:
                 return []
+            debug("retries", "trying again: no answer from %s", leader)
             self._nodes.mark_silent(leader)
         self._suspect_leader_us = now_us + SUSPECT_LEADER_US
         if self._call.needs_commit_index:
@@ -582,11 +590,15 @@ class RetryingCall:
         endpoint = self._nodes.endpoint_of(leader)
         if not endpoint or now_us < self._avoid_until_us.get(endpoint, 0):
             return False
-        self._nodes.leader = leader
+        self._nodes.set_leader(leader)
         return True
 
     def _on_discovery(self, endpoint: str, reply: DiscoverReply, now_us: int) -> None:
         self._nodes.learn(endpoint, reply)
+        before = self._last_replies.get(endpoint)
+        if not reply.leader and (before is None or before.leader):
+            text = "trying again: %s knows no leader (%d/%d alive)"
+            debug("retries", text, endpoint, reply.alive_count, reply.voter_count)
         self._last_replies[endpoint] = last_reply_of(reply)
         if self._call.needs_commit_index and reply.commit_index:
             self._call.begin_session(reply.commit_index)

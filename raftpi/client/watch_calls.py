@@ -12,6 +12,7 @@ from itertools import groupby
 from operator import attrgetter
 
 from raftpi.client.caller import Caller, Steps
+from raftpi.client.debugging import debug
 from raftpi.client.retries import ReadCall, checked
 from raftpi.command import Get
 from raftpi.coordination import (
@@ -423,6 +424,8 @@ def _ask(
     now_us = caller.now_us()
     is_silent = now_us > state.answered_us + state.wait_us + ANSWER_US
     if is_lost or now_us < until_us or is_silent:
+        if is_lost or is_silent:
+            debug("retries", "trying other nodes: %s does not serve a watch", state.endpoint)
         state.endpoint = ""
     return None
 

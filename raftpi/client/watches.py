@@ -6,8 +6,10 @@ What a watch asks for, and which node it asks, is in `watch_calls.py`.
 from collections.abc import Generator
 
 from raftpi.client.arguments import wait_in_us
+from raftpi.client.debugging import in_brackets, shown_name
 from raftpi.client.pool_owners import AsyncPoolOwner, PoolOwner
 from raftpi.client.watch_calls import WatchEvent, WatchState, next_event, start
+from raftpi.transport.client_protocol import WATCH_LOCKS
 
 
 class Watch:
@@ -20,6 +22,10 @@ class Watch:
     def __init__(self, client: PoolOwner, state: WatchState) -> None:
         self._client, self._pool = client, client._pool
         self._state = state
+
+    @in_brackets
+    def __repr__(self) -> str:
+        return _description(self._state, is_closed=self._pool.is_closed)
 
     def __enter__(self) -> "Watch":
         return self
@@ -68,6 +74,10 @@ class AsyncWatch:
         self._client, self._pool = client, client._pool
         self._state = state
 
+    @in_brackets
+    def __repr__(self) -> str:
+        return _description(self._state, is_closed=self._pool.is_closed)
+
     def __await__(self) -> "Generator[object, None, AsyncWatch]":
         yield from self._pool.run(start, self._state, self._pool.timeout_us).__await__()
         return self
@@ -98,3 +108,11 @@ class AsyncWatch:
         """End the watch. A task that waits for an event returns at once."""
         self._state.is_closed = True
         self._state.wake()
+
+
+def _description(state: WatchState, *, is_closed: bool) -> str:
+    """Describe a watch. `after` is the revision up to which it has received all changes."""
+    what = "locks" if state.kind == WATCH_LOCKS else "keys"
+    names = f"{'name' if state.exact else 'prefix'}={shown_name(state.prefix)}"
+    condition = "closed" if is_closed or state.is_closed else "stale" if state.is_stale else "open"
+    return f"{what} {names} after={state.after} {condition}"
