@@ -1,4 +1,4 @@
-"""The commands `put`, `get`, `delete`, `list`, `cas` and `txn`."""
+"""The commands `put`, `get`, `ttl`, `delete`, `list`, `cas` and `txn`."""
 
 import os
 import sys
@@ -100,6 +100,23 @@ def _stale_entry(client: "Client", key: bytes) -> "tuple[Item | None, dict[str, 
     if not found or found[-1].value is None:
         return None, marks
     return Item(key=key, value=found[-1].value, revision=found[-1].revision), marks
+
+
+def ttl(arguments: "Namespace") -> int:
+    """Print the seconds until a key expires."""
+    key = _key(arguments.key)
+    with connect(arguments) as client:
+        found = client.ttl(key)
+    if arguments.json:
+        ttl_s, left_s = (None, None) if found is None else (found.ttl_s, found.left_s)
+        times = {"ttl_s": ttl_s, "left_s": left_s}
+        print_json({**json_text("key", key), "exists": found is not None, **times})
+    elif found is not None:
+        print_line("lasting" if found.left_s is None else f"{found.left_s:.3f}")
+    if found is None:
+        print_note(f"no such key: {shown(key)}")
+        return NOT_DONE
+    return 0
 
 
 def delete(arguments: "Namespace") -> int:

@@ -186,6 +186,12 @@ def put(arguments: Namespace) -> int:
     return put(arguments)
 
 
+def ttl(arguments: Namespace) -> int:
+    from raftpi.cli.kv import ttl
+
+    return ttl(arguments)
+
+
 def txn(arguments: Namespace) -> int:
     from raftpi.cli.kv import txn
 

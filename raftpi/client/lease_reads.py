@@ -6,13 +6,13 @@ The functions are calls as `caller.py` describes them.
 from dataclasses import dataclass
 
 from raftpi.client.caller import Caller, Steps
-from raftpi.client.key_value_calls import Text, to_bytes
 from raftpi.client.lease_calls import leader_name
 from raftpi.client.locks import LeaseView
 from raftpi.client.retries import ReadCall
 from raftpi.coordination import DescribeLease, LeaseState, unpack_lease_state
 from raftpi.errors import Refused, UsageError
 from raftpi.formats.fixed_texts import UNKNOWN_QUERY
+from raftpi.text import Text, to_bytes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

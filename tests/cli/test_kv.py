@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.cli.main import main
-from raftpi.client import Entry
+from raftpi.client import Entry, TimeToLive
 from raftpi.command import Put
 from raftpi.coordination import Changed, ConditionFailed, NoLease, Transaction
 from raftpi.errors import Refused, Timeout, Unavailable
@@ -24,6 +24,25 @@ def test_put_prints_the_log_index(client: FakeClient, run: Run) -> None:
     assert client.items[b"temperature"].value == b"72.5"
     assert client.endpoints == ("tcp://127.0.0.1:7201", "tcp://127.0.0.1:7202")
     assert client.is_closed
+
+
+@pytest.mark.parametrize(
+    ("found", "printed"),
+    [
+        (TimeToLive(ttl_s=31_536_000, left_s=31_535_999.5), (0, "31535999.500\n")),
+        (TimeToLive(ttl_s=30, left_s=0), (0, "0.000\n")),
+        (TimeToLive(ttl_s=None, left_s=None), (0, "lasting\n")),
+        (None, (1, "")),
+    ],
+)
+def test_ttl_tells_expiring_lasting_and_missing_keys_apart(client, run, found, printed) -> None:
+    client.ttl = {b"-5C": found}.__getitem__
+    code, out, err = run("ttl", "-5C")
+    assert (code, out) == printed
+    assert ("no such key" in err) == (found is None)
+    code, out, _ = run("ttl", "-5C", "--json")
+    times = {"ttl_s": found and found.ttl_s, "left_s": found and found.left_s}
+    assert (code, json.loads(out)) == (printed[0], {"key": "-5C", "exists": bool(found), **times})
 
 
 def test_put_as_json(client: FakeClient, run: Run) -> None:

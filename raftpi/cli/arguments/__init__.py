@@ -88,6 +88,7 @@ MODULES = {
     "status": _cluster,
     "put": _keys_values,
     "get": _keys_values,
+    "ttl": _keys_values,
     "delete": _keys_values,
     "list": _keys_values,
     "cas": _keys_values,

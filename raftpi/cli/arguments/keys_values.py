@@ -46,6 +46,12 @@ def add_get(commands: Commands) -> None:
     add_stale(get)
 
 
+def add_ttl(commands: Commands) -> None:
+    text = 'print in how many seconds a key expires, or "lasting"'
+    ttl = _kv_command(commands, "ttl", text, "raftpi ttl sensors/attic", run.ttl)
+    ttl.add_argument("key", metavar="KEY")
+
+
 def add_delete(commands: Commands) -> None:
     aliases = [alias for alias, name in ALIASES.items() if name == "delete"]
     text = "delete a key, or all that start with a prefix"
@@ -161,6 +167,7 @@ def add_watch(commands: Commands) -> None:
 COMMANDS = {
     "put": add_put,
     "get": add_get,
+    "ttl": add_ttl,
     "delete": add_delete,
     "list": add_list,
     "cas": add_cas,
