@@ -217,3 +217,13 @@ def test_watches_need_only_one_upgraded_board(release: Version, directory: Path)
                 assert [(one.value, one.revision) for one in event.changes] == [
                     (leader.encode(), revision)
                 ]
+
+
+def test_a_time_to_live_needs_an_upgraded_leader(release: Version, directory: Path) -> None:
+    for node, version in zip(NODES, (release, release, TODAY), strict=True):
+        start(directory, node, version)
+    works(directory, "put", "room", "21.5")
+    works(directory, "transfer", "1")
+    assert "pi1 runs an older release" in refusal(directory, "ttl", "room")
+    works(directory, "transfer", "3")
+    assert works(directory, "ttl", "room").strip() == "lasting"
