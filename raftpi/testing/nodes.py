@@ -93,7 +93,9 @@ class Nodes:
             yield node.name, "\n".join(processes.last_lines(log, JOURNAL_LINE_COUNT, start, end))
 
     def _is_whole(self, leader: NodeStatus) -> bool:
-        return leader.voter_count == len(self.local.nodes)
+        # Not `voter_count`, which includes a member that is leaving.
+        standings = [leader.standing, *(peer.standing for peer in leader.peers)]
+        return standings == ["voter"] * len(self.local.nodes)
 
     def _kill_all(self) -> None:
         for node in self.local.nodes:
