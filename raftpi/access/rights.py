@@ -116,17 +116,20 @@ class Rights:
             case LockIsHeld():
                 self.check_read(message.name)
             case Transaction():
-                if not self.write:
-                    # Even without operations, it would be written to the log of every board.
-                    raise PermissionDenied(f"{self.owner} has no right to write")
+                self._check_any_write()
                 for condition in message.conditions:
                     self.check(condition)
                 for operation in message.operations:
                     self.check(operation)
             case EndLease():
-                pass
+                self._check_any_write()
             case _:
                 assert_never(message)
+
+    def _check_any_write(self) -> None:
+        """Refuse a command without any name too: it is written to the log of every board."""
+        if not self.write:
+            raise PermissionDenied(f"{self.owner} has no right to write")
 
     def _denied(self, right: str, name: bytes) -> PermissionDenied:
         shown = _shown(name) if name else "all keys"

@@ -18,7 +18,7 @@ from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import BOARD_CONFIG
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
-from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
+from raftpi.errors import PermissionDenied, RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.formats.units import shown_bytes
 from raftpi.recovery.backup_file import (
     BackupHeader,
@@ -287,6 +287,8 @@ def read_lasting(
         keys.clear()
         try:
             return client.read_node(status.id, keys.take, prefix, lasting=True)
+        except PermissionDenied:
+            raise
         except (Refused, Timeout, Unavailable) as error:
             if isinstance(error, Refused) and again_count:
                 again_count -= 1

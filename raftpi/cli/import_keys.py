@@ -179,7 +179,7 @@ class _WantedKeys:
                 raise source.mistake(f"the key {shown(item.key)} is there twice")
             if item.key.startswith(prefixes):
                 self.digests[item.key] = _digest(item.value)
-                if len(item.value) > len(self._largest.value):
+                if len(item.value) >= len(self._largest.value):
                     self._largest = Put(key=item.key, value=item.value)
 
     def clear(self) -> None:

@@ -10,7 +10,14 @@ from dataclasses import replace
 
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.known_nodes import Address, KnownNodes, no_reply_problem, parse_endpoints
-from raftpi.client.retries import MembershipCall, PlainCall, ReadCall, TransferCall, checked
+from raftpi.client.retries import (
+    MembershipCall,
+    PlainCall,
+    ReadCall,
+    TransferCall,
+    checked,
+    refusal_of,
+)
 from raftpi.command import Delete, Get, Stamp, pack_command
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
@@ -344,7 +351,7 @@ def _ask(
             if reply.request_id != request.request_id:
                 continue
             if isinstance(reply, client_protocol.RejectedReply):
-                raise Refused(f"{name} rejects the request: {reply.reason}")
+                raise refusal_of(reply, f"{name} rejects the request: ")
             if isinstance(reply, NotLeaderReply):
                 raise _NotLeader(name, reply)
             if not isinstance(reply, SuccessReply):

@@ -33,6 +33,7 @@ from raftpi.coordination import (
 from raftpi.errors import (
     LeaseLost,
     LockTaken,
+    PermissionDenied,
     RaftpiError,
     Refused,
     Timeout,
@@ -149,6 +150,8 @@ def delete_prefix(caller: Caller, prefix: bytes, timeout_us: int) -> Steps[int]:
         try:
             command = Transaction(operations=(DeletePrefix(prefix=prefix),))
             result = yield from run_command(caller, command, until_us - caller.now_us())
+        except PermissionDenied:
+            raise
         except Refused:
             # Perhaps there are too many keys for one transaction. Then the first of them go alone.
             page, last = yield from list_page(caller, prefix, b"", until_us - caller.now_us())
@@ -173,6 +176,8 @@ def renew(caller: Caller, lease: int, timeout_us: int) -> Steps[None]:
     call = PlainCall(lambda request_id: RenewRequest(request_id=request_id, lease=lease))
     try:
         yield from caller.ask_leader(call, timeout_us)
+    except PermissionDenied:
+        raise
     except Refused as error:
         raise LeaseLost(str(error)) from error
 

@@ -41,7 +41,15 @@ from raftpi.coordination import (
     pack_lease_query,
     unpack_extended,
 )
-from raftpi.errors import ProtocolError, RaftpiError, Refused, Timeout, Unavailable, UsageError
+from raftpi.errors import (
+    PermissionDenied,
+    ProtocolError,
+    RaftpiError,
+    Refused,
+    Timeout,
+    Unavailable,
+    UsageError,
+)
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
     FRAME_BYTES,
@@ -148,6 +156,11 @@ class WriteCall:
             self._stamp = self.session.stamp()
         command = _packed("command", _pack_any_command, self._stamp, self._operation)
         return CommandRequest(request_id=request_id, command=command)
+
+
+def refusal_of(reply: client_protocol.RejectedReply, introduction: str = "") -> Refused:
+    """Return the exception for a rejection. `introduction` comes before its reason."""
+    return (PermissionDenied if reply.is_denied else Refused)(introduction + reply.reason)
 
 
 def _pack_any_command(stamp: Stamp, operation: Operation | ClientCommand) -> bytes:
@@ -459,7 +472,7 @@ class RetryingCall:
         elif isinstance(reply, SuccessReply) and request.is_call:
             self.answer = reply
         elif isinstance(reply, client_protocol.RejectedReply):
-            self.failure = Refused(reply.reason)
+            self._on_rejection(reply)
         elif isinstance(reply, NotLeaderReply):
             debug("retries", "trying again: %s answered %r", endpoint, reply.reason)
             self._last_replies[endpoint] = last_reply_of(reply)
@@ -473,6 +486,16 @@ class RetryingCall:
             self._try_elsewhere(endpoint, reply.leader, now_us)
         else:
             self.received_garbage(endpoint, now_us)
+
+    def _on_rejection(self, reply: client_protocol.RejectedReply) -> None:
+        self.failure = refusal_of(reply)
+        is_under_way = any(one.is_call and one.is_sent for one in self._pending.values())
+        is_write = self._call.retry is not RetryRule.HARMLESS
+        if reply.is_denied and is_write and (self._may_have_run or is_under_way):
+            # The rights, or the names of a lease, may have changed since the earlier attempt.
+            self.failure = Timeout(
+                f"outcome unknown: it was sent, and its repetition was denied: {reply.reason}"
+            )
 
     def received_garbage(self, endpoint: str, now_us: int) -> None:
         """Handle bytes that are not a reply of raftpi: treat the endpoint as unreachable."""

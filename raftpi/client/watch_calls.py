@@ -13,7 +13,7 @@ from operator import attrgetter
 
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.debugging import debug
-from raftpi.client.retries import ReadCall, checked
+from raftpi.client.retries import ReadCall, checked, refusal_of
 from raftpi.command import Get
 from raftpi.coordination import (
     COORDINATION_LEVEL,
@@ -419,7 +419,7 @@ def _ask(
                 state.answered_us, state.has_begun = caller.now_us(), True
                 return reply
             if isinstance(reply, RejectedReply) and reply.request_id == request.request_id:
-                raise Refused(reply.reason)
+                raise refusal_of(reply)
             is_lost |= reply is None or reply.request_id == request.request_id
     now_us = caller.now_us()
     is_silent = now_us > state.answered_us + state.wait_us + ANSWER_US
@@ -560,6 +560,12 @@ class _Search:
     def _receive(self, endpoint: str, reply: Reply | None) -> None:
         if reply is None:
             self._waiting = {id_: one for id_, one in self._waiting.items() if one != endpoint}
+        elif (
+            isinstance(reply, RejectedReply)
+            and reply.is_denied
+            and reply.request_id in self._waiting
+        ):
+            raise refusal_of(reply)  # the key was removed
         elif isinstance(reply, DiscoverReply):
             self._caller.nodes.learn(endpoint, reply)
             self._discovered.add(endpoint)

@@ -4,6 +4,7 @@ Each check calls what the start calls. Nothing is written, so a start may still 
 """
 
 import errno
+import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -18,6 +19,7 @@ from raftpi.storage.directory import DataDirectory, check_owner
 from raftpi.storage.real_disk import RealDisk, lock_holder
 from raftpi.storage.recovery import read_contents, read_owner
 from raftpi.transport.keys import read_trust
+from raftpi.transport.rights_file import read_rights, rights_path
 from raftpi.transport.sockets import AddressNotReady, bind
 
 Warn = Callable[[str], None]
@@ -30,6 +32,9 @@ def prepare_start(config: Config, warn: Warn) -> Keyring | None:
     keyring = open_keyring(config)
     for warning in keyring.warnings() if keyring is not None else ():
         warn(warning)
+    rights = rights_path(config.security.trusted)
+    if keyring is None and config.security.insecure_network and os.path.lexists(rights):
+        warn(f"{rights} has no effect: without `keys` in [security], everybody may do everything")
     if memory_warning := check_start(config.node.data):
         warn(memory_warning)
     return keyring
@@ -42,9 +47,10 @@ def check_without_starting(config: Config, warn: Warn) -> None:
     files. While a daemon runs, it changes its log and has its ports, so these are left out.
     """
     if config.security.keys is not None:
-        # Everybody may read this file, unlike the key that a start reads first.
+        # Everybody may read these files, unlike the key that a start reads first.
         with _if_permitted("the trusted keys", warn):
             read_trust(config.security.trusted)
+            read_rights(rights_path(config.security.trusted))
     with _if_permitted("the key and the memory", warn):
         prepare_start(config, warn)
     with _if_permitted("the data directory", warn):

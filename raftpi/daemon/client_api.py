@@ -105,7 +105,7 @@ class ClientRequestHandler(RequestHandler):
             return RejectedReply(request_id=request.request_id, reason=reason)
         if role not in (CallerRole.LOCAL, CallerRole.ADMIN):
             reason = "fault injection needs an admin key, or a program on the same machine"
-            return RejectedReply(request_id=request.request_id, reason=reason)
+            return RejectedReply(request_id=request.request_id, reason=reason, is_denied=True)
         if isinstance(request, FaultRequest):
             self._faults.begin(request, now_us)
             return success_reply(request)

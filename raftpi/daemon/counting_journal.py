@@ -98,7 +98,9 @@ class CountingJournal(Journal):
         """Write the line, or count it if its kind was written a short time ago."""
         self.write_counts()
         now_us = self._now_us()
-        key = (line.level, _NUMBER.sub("0", line.text))
+        # A client chooses what the lines about it say, so they are all of one kind.
+        client = line.fields.get("RAFT_CLIENT")
+        key = (line.level, str(client) if client else _NUMBER.sub("0", line.text))
         kind = self._kinds.pop(key, None)
         if kind is None:
             if len(self._kinds) == KIND_LIMIT_COUNT:

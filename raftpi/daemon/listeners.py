@@ -1,13 +1,15 @@
 """The daemon's sockets, and the keys that protect them.
 
-`Keyring` reads this node's key and the trusted keys at the start, and the trusted keys again on
-SIGHUP. `bind_all` binds the sockets for members, clients and status subscribers.
+`Keyring` reads this node's key, the trusted keys and the rights at the start, and the last two
+again on SIGHUP. `bind_all` binds the sockets for members, clients and status subscribers.
 """
 
 import os
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from raftpi.access.rights import Rights
 from raftpi.client.find_cluster import CLIENT_SOCKET_NAME
 from raftpi.config.file import Config
 from raftpi.config.hosts_file import listen_endpoint, read_hosts
@@ -19,6 +21,7 @@ from raftpi.transport.client_socket import ClientSocket, role_by_address, role_b
 from raftpi.transport.curve import Credentials, ZapAuthenticator
 from raftpi.transport.keys import KeyPair, Trust, read_key, read_trust
 from raftpi.transport.peer_sockets import PeerSockets
+from raftpi.transport.rights_file import listed_twice, read_rights, rights_path
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusPublisherSocket
 
@@ -30,36 +33,75 @@ Listener = PeerSockets | ClientSocket | StatusPublisherSocket | ZapAuthenticator
 
 
 class Keyring:
-    """The node's own key and the trusted keys.
+    """The node's own key, the trusted keys, and the keys with rights.
 
-    Invariant: the node's own key is trusted under its own id.
+    Invariant: the node's own key is trusted under its own id, and no key with rights has a role.
     """
 
     def __init__(self, config: Config, directory: Path) -> None:
-        """Read both. Raise KeyProblem, which names the file and says what to do."""
+        """Read all files. Raise KeyProblem, which names the file and says what to do."""
         self.config = config
         self._own_path = directory / KEY_NAME
         self._own = read_key(self._own_path)
-        self.credentials = self._read()
+        self._rights: dict[str, Rights] = {}
+        self._use(self._read_trust(), self._read_rights(), {})
 
     def reload(self) -> None:
-        """Reload the trusted keys. Raise KeyProblem if that fails, and keep the current ones."""
-        self.credentials = self._read()
+        """Reload both files. One with a mistake is ignored, and then KeyProblem is raised.
+
+        The other one still counts, so that a key can be removed. But while rights.toml has a
+        mistake, no client is added to the trusted ones: its rights may be in there.
+        """
+        before, problems = self.credentials, []
+        trust, rights = before.trust, self._rights
+        try:
+            trust = self._read_trust()
+        except KeyProblem as error:
+            problems.append(error)
+        try:
+            rights = self._read_rights()
+        except KeyProblem as error:
+            problems.append(error)
+            known = tuple(one for one in trust.clients if before.trust.user_of(one.public))
+            trust = replace(trust, clients=known)
+        self._use(trust, rights, before.rights)
+        if problems:
+            raise KeyProblem("; ".join(map(str, problems)))
 
     def warnings(self) -> list[str]:
-        """Return a warning for each member without a trusted key. It cannot be connected to."""
+        """Return a warning for each member without a trusted key, and each key in both files."""
         trust = self.credentials.trust
-        return [
+        return self._listed_twice + [
             f"{member.name} (member {member.id}) has no key in {self.config.security.trusted}: "
             "no connection to it is possible"
             for member in self.config.members
             if not trust.node_keys(member.id)
         ]
 
-    def _read(self) -> Credentials:
+    def _use(self, trust: Trust, rights: dict[str, Rights], former: Mapping[str, Rights]) -> None:
+        """Keep the keys of `former` that are gone, without rights: their connections are open.
+
+        So their requests are denied, and a watch ends instead of waiting for an answer.
+        """
+        self._rights = rights
+        self._listed_twice = listed_twice(trust, rights)
+        gone = {
+            public: Rights(owner=one.owner)
+            for public, one in former.items()
+            if not trust.user_of(public)
+        }
+        clients = tuple(client for client in trust.clients if client.public not in rights)
+        self.credentials: Credentials = Credentials(
+            own=self._own, trust=replace(trust, clients=clients), rights=gone | rights
+        )
+
+    def _read_rights(self) -> dict[str, Rights]:
+        return read_rights(rights_path(self.config.security.trusted))
+
+    def _read_trust(self) -> Trust:
         trust = read_trust(self.config.security.trusted)
         self._check_own(self._own, trust)
-        return Credentials(own=self._own, trust=trust)
+        return trust
 
     def _check_own(self, own: KeyPair, trust: Trust) -> None:
         node_id = self.config.node.id
@@ -115,9 +157,12 @@ def bind_all(context: Context, config: Config, keyring: Keyring | None) -> Liste
     local = local_endpoints(config.node.runtime)
     opened: list[Listener] = []
     try:
-        zap = ZapAuthenticator(
-            context, None if keyring is None else lambda: keyring.credentials.trust
-        )
+        if keyring is None:
+            zap = ZapAuthenticator(context, None)
+        else:
+            zap = ZapAuthenticator(
+                context, lambda: keyring.credentials.trust, lambda: keyring.credentials.rights
+            )
         opened.append(zap)
         peers = PeerSockets(
             context,

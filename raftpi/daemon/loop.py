@@ -166,7 +166,7 @@ class Loop:
         self._client_handler.timeline.note(output.batches, now_us, applied_us)
         if now_us >= self._periodic_due_us:
             self._do_periodic_work(now_us)
-        is_busy = self._node.has_more or self._bulk_sends
+        is_busy = self._node.has_more or self._bulk_sends or self._client_handler.guard.has_more
         return 0 if is_busy else self._timeout_ms(now_us)
 
     def status(self, now_us: int) -> NodeStatus:
@@ -222,6 +222,8 @@ class Loop:
                 self._node.connection_lost(node_id, now_us)
                 self._other_clusters.connection_lost(node_id)
             self.lost.clear()
+        if self._client_handler.guard.has_more:
+            self._client_handler.guard.resume(now_us)
         if self.requests:
             for client_socket, frames in self.requests:
                 self._client_handler.receive(client_socket, frames, now_us)

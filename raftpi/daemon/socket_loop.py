@@ -71,6 +71,7 @@ class SocketLoop(Loop):
         self._keyring = keyring
         if keyring is not None:
             self._client_handler.trusted_text = format_trust(keyring.credentials.trust)
+        self._client_handler.on_denied = self._log_denial
         self._load_config = load_config
         # The configuration since the last reload. `_config` differs from it while nodes that got
         # another address are still connected at the one in `_former`.
@@ -114,9 +115,11 @@ class SocketLoop(Loop):
                 # Everything that arrived meanwhile must be handled before any timer.
                 self._poller.read_all()
                 now_us = self._clock_us()
-            if self._reload_asked:
-                self._reload()
             timeout_ms = self.turn(now_us)
+            # Only now no request is left that was received with the former rights.
+            if self._reload_asked and timeout_ms is not None:
+                self._reload()
+                timeout_ms = 0
 
     def close(self) -> None:
         """Write the remaining events to the journal, and close what the loop itself has opened."""
@@ -186,6 +189,9 @@ class SocketLoop(Loop):
                 "warning",
                 {"address": refusal.address, "public_key": refusal.public},
             )
+
+    def _log_denial(self, owner: str, reason: str) -> None:
+        self._journal.log(f"denies a request: {reason}", "warning", {"client": owner})
 
     def _drain_stop_pipe(self) -> None:
         try:
@@ -282,15 +288,19 @@ class SocketLoop(Loop):
         if self._keyring is None:
             self._journal.log("has no keys to reload")
             return
+        problem = ""
         try:
             self._keyring.reload()
         except KeyProblem as error:
-            self._journal.log(f"keeps the current keys: {error}", severity="error")
-            return
+            problem = str(error)
+        self._node.watches.return_all(self._clock_us())
         self._client_handler.trusted_text = format_trust(self._keyring.credentials.trust)
         changed = self._listeners.peers.set_credentials(self._keyring.credentials)
         if changed:
             self._watch_again()
+        if problem:
+            self._journal.log(f"keeps the current keys: {problem}", severity="error")
+            return
         names = [m.name for m in self._config.members if m.id in changed]
         self._journal.log(
             "has reloaded the trusted keys"

@@ -22,6 +22,7 @@ from raftpi.transport.keys import (
     read_key,
     read_trust,
 )
+from raftpi.transport.rights_file import listed_twice, read_rights, rights_path
 
 # --- packages -------------------------------------------------------------------------------
 
@@ -121,11 +122,12 @@ def check_configuration(path: Path) -> tuple[CheckResult, Config | None]:
 # --- keys -----------------------------------------------------------------------------------
 
 KEYS_NAME, TRUST_NAME, CLIENT_NAME = "keys, own", "keys, trusted", "keys, client"
+RIGHTS_NAME = "keys, rights"
 NODE_KEY_NAME, CLIENT_KEY_NAME = "node.key", "client.key"
 
 
 def check_keys(config: Config, config_path: Path, board: HostSystem) -> list[CheckResult]:
-    """Check the node key, trusted.toml and the client key of this board."""
+    """Check the node key, trusted.toml, rights.toml and the client key of this board."""
     directory = config.security.keys
     if directory is None:
         return [_without_keys(config)]
@@ -135,7 +137,20 @@ def check_keys(config: Config, config_path: Path, board: HostSystem) -> list[Che
         return [problem(TRUST_NAME, str(error), "copy trusted.toml from another board")]
     results = [_check_own(config, directory, trust, board), judge_trust(config, trust)]
     results.append(_check_client(config_path.parent / CLIENT_KEY_NAME, config, trust, board))
+    if os.path.lexists(path := rights_path(config.security.trusted)):
+        results.append(_check_rights(path, trust))
     return results
+
+
+def _check_rights(path: Path, trust: Trust) -> CheckResult:
+    remedy = "fix it on every board, then run: sudo systemctl reload raftpi"
+    try:
+        rights = read_rights(path)
+    except KeyProblem as error:
+        return problem(RIGHTS_NAME, f"{error}. The node would not start", remedy)
+    if twice := listed_twice(trust, rights):
+        return problem(RIGHTS_NAME, "; ".join(twice), remedy)
+    return ok(RIGHTS_NAME, f"{path}: {len(rights)} client keys with rights")
 
 
 def board_client_key(config: Config, config_path: Path, board: HostSystem) -> ClientKey | None:
@@ -247,6 +262,8 @@ def _without_keys(config: Config) -> CheckResult:
     if all(parse_endpoint(endpoint).is_loopback for endpoint in endpoints):
         return ok(KEYS_NAME, "none; not needed, because all nodes are on this machine")
     text = "none: everybody on the network can read and change everything"
+    if os.path.lexists(path := rights_path(config.security.trusted)):
+        text += f", and {path} has no effect"
     remedy = 'create keys with `raftpi keys make`, and set keys = "/etc/raftpi/keys" in [security]'
     return problem(KEYS_NAME, text, remedy)
 

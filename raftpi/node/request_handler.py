@@ -1,16 +1,18 @@
 """Turns the requests of clients into calls of the node, and its outcomes into replies.
 
 Commands, queries, watches and renewals go to the node, which returns their outcomes later. Most
-other requests are answered at once. A connection's `CallerRole` decides which requests it may make.
-The daemon and the simulator both run this. The daemon adds requests about its process.
+other requests are answered at once. A connection's `CallerRole`, or the `Rights` of its key, decide
+which requests it may make. The daemon and the simulator both run this. The daemon adds requests
+about its process.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
+from raftpi.access.rights import Rights
 from raftpi.coordination import StateRead, Watch
-from raftpi.errors import ProtocolError
+from raftpi.errors import PermissionDenied, ProtocolError
 from raftpi.node import (
     CommandCommitted,
     MembershipChangeStarted,
@@ -23,6 +25,7 @@ from raftpi.node import (
 )
 from raftpi.node import RequestRejected as NodeRejected
 from raftpi.node.members import MemberChange
+from raftpi.node.rights_guard import Guarded, RightsGuard
 from raftpi.node.status import condition_of
 from raftpi.raft import roles
 from raftpi.status import NodeStatus, pack_status
@@ -48,6 +51,7 @@ from raftpi.transport.client_protocol import (
     StatusRequest,
     SuccessReply,
     TransferRequest,
+    TrustRequest,
     UnknownOutcomeReply,
     UpgradeRequest,
     WatchRequest,
@@ -61,6 +65,9 @@ from raftpi.transport.client_protocol import (
 MAX_WATCH_US = 60_000_000
 # No key or lock may have a longer name, whatever the cluster's settings are.
 NAME_BYTES = 64 * 1024
+
+# What a key with rights may ask besides what `RightsGuard` checks. No answer has a key or a value.
+_FOR_EVERY_KEY = (DiscoverRequest, StatusRequest, TrustRequest)
 
 # A client's identity on the socket that received its request, and a frame for it.
 PackedReply = tuple[bytes, bytes]
@@ -79,7 +86,11 @@ Caller = tuple[ReplySocket, bytes, int]
 
 
 class RequestHandler:
-    """Receives requests, and returns the frames of the replies."""
+    """Receives requests, and returns the frames of the replies.
+
+    `on_denied` is called with the owner of a key and the reason when it lacks a right. While
+    `guard.has_more`, the driver must call `guard.resume`.
+    """
 
     def __init__(
         self,
@@ -92,32 +103,48 @@ class RequestHandler:
         self._status = status
         self._members = members
         self.malformed_count = 0
+        self.guard = RightsGuard(node, self._deny)
+        self.on_denied: Callable[[str, str], None] = lambda _owner, _reason: None
         self._replies: defaultdict[ReplySocket, list[PackedReply]] = defaultdict(list)
 
     def receive(
         self,
         client_socket: ReplySocket,
-        frames: Sequence[tuple[bytes, bytes, CallerRole]],
+        frames: Sequence[tuple[bytes, bytes, CallerRole | Rights]],
         now_us: int,
     ) -> None:
         """Handle frames that this socket has received. Count and drop malformed ones."""
         commands: list[tuple[object, bytes]] = []
         queries: list[tuple[object, bytes]] = []
+        guarded_commands: list[Guarded] = []
+        guarded_queries: list[Guarded] = []
         all_parsed = unpack_frequent_requests([frame[1] for frame in frames])
         for (identity, data, role), parsed in zip(frames, all_parsed, strict=True):
-            if parsed is not None:
-                code, request_id, body = parsed
+            if parsed is None:
+                self._receive_other((client_socket, identity), data, role, now_us)
+                continue
+            code, request_id, body = parsed
+            if type(role) is Rights:
+                guarded = guarded_commands if code == COMMAND_CODE else guarded_queries
+                guarded.append(((client_socket, identity, request_id), body, role))
+            else:
                 messages = commands if code == COMMAND_CODE else queries
                 messages.append(((client_socket, identity, request_id), body))
-            else:
-                self._receive_other((client_socket, identity), data, role, now_us)
         if commands:
             self._node.submit(commands, now_us)
         if queries:
             self._node.ask(queries, now_us)
+        if guarded_commands:
+            self.guard.submit(guarded_commands, now_us)
+        if guarded_queries:
+            self.guard.ask(guarded_queries, now_us)
 
     def _receive_other(
-        self, connection: tuple[ReplySocket, bytes], data: bytes, role: CallerRole, now_us: int
+        self,
+        connection: tuple[ReplySocket, bytes],
+        data: bytes,
+        role: CallerRole | Rights,
+        now_us: int,
     ) -> None:
         try:
             request = unpack_request(data)
@@ -125,7 +152,9 @@ class RequestHandler:
             self.malformed_count += 1
             return
         caller = (*connection, request.request_id)
-        if isinstance(request, CommandRequest):
+        if isinstance(role, Rights):
+            self._receive_with_rights(caller, request, role, now_us)
+        elif isinstance(request, CommandRequest):
             self._node.submit([(caller, request.command)], now_us)
         elif isinstance(request, QueryRequest):
             self._node.ask([(caller, request.query)], now_us)
@@ -154,6 +183,37 @@ class RequestHandler:
                 self._reply(caller, self._entries(request))
         else:
             self._answer_at_once(caller, request, role, now_us)
+
+    def _receive_with_rights(
+        self, caller: Caller, request: Request, rights: Rights, now_us: int
+    ) -> None:
+        """Handle a request of a key with rights. What is not named here is denied."""
+        if rights.is_empty:
+            self._deny(caller, rights, f"{rights.owner} has no rights")
+        elif isinstance(request, CommandRequest):
+            self.guard.submit([(caller, request.command, rights)], now_us)
+        elif isinstance(request, QueryRequest):
+            self.guard.ask([(caller, request.query, rights)], now_us)
+        elif isinstance(request, RenewRequest):
+            self.guard.renew(caller, request.lease, rights, now_us)
+        elif isinstance(request, WatchRequest | StateRequest):
+            try:
+                # Clients watch the empty name, which nothing has, to learn how far a node is.
+                if request.prefix or not request.exact:
+                    rights.check_read(request.prefix)
+            except PermissionDenied as error:
+                self._deny(caller, rights, str(error))
+            else:
+                self._watch(caller, request, now_us)
+        elif isinstance(request, _FOR_EVERY_KEY):
+            self._answer_at_once(caller, request, CallerRole.ORDINARY, now_us)
+        else:
+            reason = f"{rights.owner} has only rights for prefixes; this needs a key with a role"
+            self._deny(caller, rights, reason)
+
+    def _deny(self, caller: Any, rights: Rights, reason: str) -> None:
+        self._reply(caller, RejectedReply(request_id=caller[2], reason=reason, is_denied=True))
+        self.on_denied(rights.owner, reason)
 
     def _watch(self, caller: Caller, request: WatchRequest | StateRequest, now_us: int) -> None:
         """Pass a watch or a read of the state on to the node, if it is valid."""
@@ -196,6 +256,8 @@ class RequestHandler:
 
         They belong to these outcomes and to requests that were answered at once.
         """
+        if self.guard.is_waiting:
+            outcomes = self.guard.outcomes_for_clients(outcomes)
         if not (outcomes or self._replies):
             return self._replies
         replies, self._replies = self._replies, defaultdict(list)
@@ -222,7 +284,7 @@ class RequestHandler:
         if role is not CallerRole.ORDINARY:
             return True
         reason = f"{what} needs an admin key; this key has the role ordinary"
-        self._reply(caller, RejectedReply(request_id=caller[2], reason=reason))
+        self._reply(caller, RejectedReply(request_id=caller[2], reason=reason, is_denied=True))
         return False
 
     def _answer_at_once(

@@ -49,10 +49,20 @@ Names = tuple[bool, bool, bytes]
 class WaitingWatch:
     """A watch that waits for changes until `until_us`.
 
-    `is_foreign`: its revision is above all revisions of this cluster.
+    `is_foreign`: its revision is above all revisions of this cluster. `is_returned`: see
+    `Watches.return_all`.
     """
 
-    __slots__ = ("is_answered", "is_foreign", "names", "number", "request", "until_us", "watch")
+    __slots__ = (
+        "is_answered",
+        "is_foreign",
+        "is_returned",
+        "names",
+        "number",
+        "request",
+        "until_us",
+        "watch",
+    )
 
     def __init__(self, number: int, request: object, watch: Watch, until_us: int) -> None:
         self.number = number
@@ -61,6 +71,7 @@ class WaitingWatch:
         self.names: Names = (watch.locks, watch.exact, watch.prefix)
         self.until_us = until_us
         self.is_foreign = False
+        self.is_returned = False
         self.is_answered = False
 
 
@@ -207,6 +218,16 @@ class Watches:
             self._is_behind, self._contact_due_us = is_behind, now_us
             self._set_due(now_us)
 
+    def return_all(self, now_us: int) -> None:
+        """Answer all waiting watches without any change, so that their clients ask again.
+
+        Call this when rights may have changed: they are only checked when a request arrives.
+        """
+        self._wake_all()
+        for waiting in self._ready:
+            waiting.is_returned = True
+        self._set_due(now_us)
+
     def leadership_lost(self) -> None:
         """Forget which revisions may be from another cluster. Another leader decides that."""
         self.doubtful.take_all()
@@ -252,7 +273,9 @@ class Watches:
                 found = machine.changes_since(watch)
                 answers[watch] = self._packed(found) if found is not None else None
             answer = answers[watch]
-            if waiting.is_foreign:
+            if waiting.is_returned:
+                answer = self._packed(Watched(revision=watch.after))
+            elif waiting.is_foreign:
                 answer = self._packed(Watched(revision=applied_index, is_reset=True))
             elif answer is None and now_us >= waiting.until_us:
                 answer = self._packed(Watched(revision=applied_index))

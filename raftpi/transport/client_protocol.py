@@ -268,10 +268,14 @@ class SuccessReply:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RejectedReply:
-    """Certainly not done, for `reason`; every other node would reject it as well."""
+    """Certainly not done, for `reason`; every other node would reject it as well.
+
+    `is_denied`: the key lacks a right or a role. It is sent only if it is true.
+    """
 
     request_id: int
     reason: str
+    is_denied: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -327,8 +331,8 @@ _REPLIES: dict[int, type] = {
     5: UnknownOutcomeReply,
 }
 COMMAND_CODE, QUERY_CODE, _SUCCESS_CODE = 2, 3, 2
-# Their last field was added later, so older clients do not send it.
-_ENDS_WITH_OPTIONAL_FLAG = frozenset({MembershipRequest})
+# Their last field was added later, so older releases do not send it.
+_ENDS_WITH_OPTIONAL_FLAG = frozenset({MembershipRequest, RejectedReply})
 _CODES: dict[type, int] = {
     **{kind: code for code, kind in _REQUESTS.items()},
     **{kind: code for code, kind in _REPLIES.items()},

@@ -1,7 +1,7 @@
 """The socket through which a node receives requests of clients and sends replies.
 
 No call waits: a client that is gone or does not read loses its replies. Each request comes with the
-`CallerRole` of the connection that carried it.
+`CallerRole` of the connection that carried it, or with the `Rights` of its key.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import zmq
 
+from raftpi.access.rights import Rights
 from raftpi.formats.endpoint import IPV4
 from raftpi.transport.client_protocol import CallerRole
 from raftpi.transport.curve import (
@@ -37,10 +38,10 @@ CLOSE_LINGER_MS = 200
 MORE = NO_WAIT | int(zmq.SNDMORE)
 
 # Returns the role of the client that sent a frame, None if it is no longer trusted.
-RoleOf = Callable[[zmq.Frame], CallerRole | None]
+RoleOf = Callable[[zmq.Frame], CallerRole | Rights | None]
 
 # A request: the identity of its connection, its bytes, and the role of the client.
-ClientFrame = tuple[bytes, bytes, CallerRole]
+ClientFrame = tuple[bytes, bytes, CallerRole | Rights]
 
 
 class ClientSocket:
@@ -173,10 +174,13 @@ def role_by_address(frame: zmq.Frame) -> CallerRole:
 
 
 def role_by_key(credentials: Callable[[], Credentials]) -> RoleOf:
-    """Return a function that finds the role of a client in the current trust, by its key."""
+    """Return a function that finds the current rights or role of a client, by its key."""
 
-    def role_of(frame: zmq.Frame) -> CallerRole | None:
-        role, _, _ = credentials().trust.user_of(user_of(frame)).partition(":")
+    def role_of(frame: zmq.Frame) -> CallerRole | Rights | None:
+        current, public = credentials(), user_of(frame)
+        if public in current.rights:
+            return current.rights[public]
+        role, _, _ = current.trust.user_of(public).partition(":")
         return _ROLES.get(role)
 
     return role_of

@@ -6,12 +6,13 @@ libzmq waits for the answer. Sockets have a ZAP domain, and with keys they enfor
 libzmq would accept any key while no authenticator runs.
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 
 import zmq
 from zmq.utils import z85
 
+from raftpi.access.rights import Rights
 from raftpi.transport.connection_limit import (
     LOCAL_SHARE,
     NETWORK_SHARE,
@@ -31,10 +32,14 @@ _SHARES = {PEER_DOMAIN: PEER_SHARE, CLIENT_DOMAIN: NETWORK_SHARE, LOCAL_DOMAIN: 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Credentials:
-    """The key pair of this node or client, and the keys that it trusts."""
+    """The key pair of this node or client, and the keys that it trusts.
+
+    `rights` are those of client keys that have no role, by public key.
+    """
 
     own: KeyPair
     trust: Trust
+    rights: Mapping[str, Rights] = field(default_factory=dict)
 
 
 def encrypt_server(socket: Socket, own: KeyPair, domain: str) -> None:
@@ -93,8 +98,17 @@ class ZapAuthenticator:
     looked up in the current trust, not in that at the time of the handshake.
     """
 
-    def __init__(self, context: Context, trust: Callable[[], Trust] | None) -> None:
-        """`trust` returns the keys that are trusted now. It is None in a cluster without keys."""
+    def __init__(
+        self,
+        context: Context,
+        trust: Callable[[], Trust] | None,
+        rights: Callable[[], Mapping[str, Rights]] = dict,
+    ) -> None:
+        """`trust` returns the keys that are trusted now. It is None in a cluster without keys.
+
+        `rights` returns the keys with rights. One that has no right at all cannot connect.
+        """
+        self._rights = rights
         self._trust = trust
         self._limit = ConnectionLimit()
         self._reported: set[tuple[str, str]] = set()
@@ -189,6 +203,10 @@ class ZapAuthenticator:
 
     def _reason_to_refuse(self, public: str, domain: str) -> str:
         user = self._trust().user_of(public) if self._trust is not None else ""
+        if not user and (rights := self._rights().get(public)) is not None:
+            if rights.is_empty:
+                return f"{rights.owner} has no rights"
+            user = rights.owner
         if not user:
             return "its key is not among the trusted ones"
         is_node = user.startswith("node:")

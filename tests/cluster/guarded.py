@@ -89,6 +89,20 @@ class GuardedCluster:
         """Write another trusted.toml for one node."""
         (self.home(node_id) / "trusted.toml").write_text(format_trust(trust))
 
+    def write_rights(self, **clients: str) -> None:
+        """Write rights.toml of all nodes, like `attic='read = ["a/"]'`. Create missing keys."""
+        tables = []
+        for name, rights in clients.items():
+            if name not in self.clients:
+                self.clients[name] = make_key_pair()
+                (self.directory / name).mkdir()
+                write_key(self.key_file(name), self.clients[name])
+                (self.directory / name / "trusted.toml").write_text(format_trust(self.trust()))
+            public = self.clients[name].public
+            tables.append(f'[[client]]\nname = "{name}"\npublic = "{public}"\n{rights}\n')
+        for node_id in self.nodes:
+            (self.home(node_id) / "rights.toml").write_text("".join(tables))
+
     def write_config(self, node_id: int) -> None:
         """Write raftpi.toml, after a change of `moved` for example."""
         (self.home(node_id) / "raftpi.toml").write_text(self._config(node_id))

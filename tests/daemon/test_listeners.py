@@ -1,6 +1,7 @@
 """The sockets of the daemon and their keys."""
 
 import socket
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -147,3 +148,56 @@ def test_a_connection_survives_every_pause_that_starts_no_election(timing: Timin
     """TCP repeats a message every 200 ms, and libzmq expects a sign of life in 3/4 of this time."""
     timeout_us = connection_timeout_us(timing)
     assert timeout_us * 3 // 4 >= timing.election_min_us + timing.heartbeat_us + 200_000
+
+
+class KeyFiles:
+    """A keyring, and one client whose key is put into its files."""
+
+    def __init__(self, directory: Path, own: KeyPair) -> None:
+        self.directory, self.own, self.public = directory, own, make_key_pair().public
+
+    def write(self, trusted: str, rights: str) -> None:
+        """Each file is "with" or "without" the key, or "broken"; rights.toml also "deleted"."""
+        table = f'\n[[client]]\nname = "attic"\npublic = "{self.public}"\n'
+        trust_in(self.directory, {1: self.own.public})
+        with (self.directory / "t.toml").open("a") as file:
+            file.write({"with": table + 'role = "admin"', "without": "", "broken": "["}[trusted])
+        path = self.directory / "rights.toml"
+        path.write_text({"with": table + 'read = ["a"]', "broken": "["}.get(rights, ""))
+        if rights == "deleted":
+            path.unlink()
+
+    def access(self, keyring: Keyring) -> str:
+        rights = keyring.credentials.rights.get(self.public)
+        return keyring.credentials.trust.user_of(self.public) + (rights.summary() if rights else "")
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "access"),
+    [
+        (("with", "without"), ("with", "with"), "read 'a'"),
+        (("with", "without"), ("broken", "with"), "read 'a'"),
+        (("with", "without"), ("without", "broken"), ""),
+        (("with", "with"), ("with", "broken"), "read 'a'"),
+        (("with", "with"), ("broken", "without"), "no rights"),
+        (("without", "without"), ("with", "broken"), ""),
+        (("without", "with"), ("without", "deleted"), "no rights"),
+        (("without", "with"), ("with", "without"), "admin:attic"),
+    ],
+)
+def test_no_reload_gives_a_key_more_than_its_rights(
+    tmp_path: Path, own: KeyPair, before: tuple[str, str], after: tuple[str, str], access: str
+) -> None:
+    files = KeyFiles(tmp_path, own)
+    files.write(*before)
+    keyring = Keyring(config_in(tmp_path), tmp_path)
+    files.write(*after)
+    with pytest.raises(KeyProblem, match="not valid TOML") if "broken" in after else nullcontext():
+        keyring.reload()
+    assert files.access(keyring) == access
+
+
+def test_a_node_does_not_start_with_broken_rights(tmp_path: Path, own: KeyPair) -> None:
+    KeyFiles(tmp_path, own).write("with", "broken")
+    with pytest.raises(KeyProblem, match=r"rights\.toml is not valid TOML"):
+        Keyring(config_in(tmp_path), tmp_path)

@@ -1,0 +1,196 @@
+"""Passes the commands, queries and renewals of a key with rights to the node, if they are allowed.
+
+It decodes them with the functions of the state machine, so both see the same names.
+
+Whether a lease may be used depends on its keys and locks. So such a request first waits for a
+linearizable read: then this node leads, and has applied all that was committed when the request
+arrived.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+
+from raftpi.access.rights import Rights, lease_of
+from raftpi.command import Get, List, pack_query, unpack_command, unpack_query
+from raftpi.coordination import (
+    LEASE_QUERY_START,
+    ClientCommand,
+    DescribeLease,
+    EndLease,
+    NoLease,
+    is_extended,
+    pack_extended_result,
+    pack_lease_query,
+    unpack_extended,
+    unpack_lease_query,
+)
+from raftpi.errors import PermissionDenied, ProtocolError
+from raftpi.kv.validation import parse_puts
+from raftpi.node.interfaces import (
+    NotLeader,
+    OutcomeUnknown,
+    QueryAnswered,
+    RequestOutcome,
+    RequestRejected,
+)
+from raftpi.node.node import Node
+
+# Clients of every release read this key to learn the current revision, for example when a watch
+# begins. Without the right to read it, they get the answer to a query that never finds a key.
+_REVISION_QUERY = Get(key=b"?")
+_EMPTY_QUERY = pack_query(List(prefix=b"?", after=b"@", limit=1))
+
+# A request, its packed command or query, and the rights of its key.
+Guarded = tuple[object, bytes, Rights]
+
+
+@dataclass(frozen=True, slots=True)
+class _LeaseUse:
+    """A request that uses a lease. `command` is None for a renewal."""
+
+    request: object
+    rights: Rights
+    lease: int
+    command: bytes | None
+
+
+class RightsGuard:
+    """Checks requests, and passes them on.
+
+    While `is_waiting`, the outcomes of the node must go through `outcomes_for_clients`. While
+    `has_more`, `resume` must be called.
+    """
+
+    def __init__(self, node: Node, deny: Callable[[object, Rights, str], None]) -> None:
+        """`deny(request, rights, reason)` answers a request that is not allowed."""
+        self.is_waiting = False
+        self.has_more = False
+        self._node = node
+        self._deny = deny
+        self._reading_count = 0
+        self._read: list[_LeaseUse] = []
+        self._outcomes: list[RequestOutcome] = []
+
+    def submit(self, commands: Sequence[Guarded], now_us: int) -> None:
+        """Do what `Node.submit` does, for the commands that are allowed."""
+        allowed: list[tuple[object, bytes]] = []
+        puts = parse_puts([one[1] for one in commands])
+        for (request, command, rights), put in zip(commands, puts, strict=True):
+            if put is not None and put[4].startswith(rights.write):  # the usual case, faster
+                allowed.append((request, command))
+                continue
+            try:
+                lease = _check_command(command, rights)
+            except (PermissionDenied, ProtocolError) as error:
+                self._refuse(request, rights, error)
+                continue
+            if lease:
+                self._read_lease(_LeaseUse(request, rights, lease, command), now_us)
+            else:
+                allowed.append((request, command))
+        if allowed:
+            self._node.submit(allowed, now_us)
+
+    def ask(self, queries: Sequence[Guarded], now_us: int) -> None:
+        """Do what `Node.ask` does, for the queries that are allowed."""
+        allowed: list[tuple[object, bytes]] = []
+        for request, query, rights in queries:
+            try:
+                allowed.append((request, _checked_query(query, rights)))
+            except (PermissionDenied, ProtocolError) as error:
+                self._refuse(request, rights, error)
+        if allowed:
+            self._node.ask(allowed, now_us)
+
+    def renew(self, request: object, lease: int, rights: Rights, now_us: int) -> None:
+        """Do what `Node.renew` does, if it is allowed. It needs the same rights as the end."""
+        try:
+            rights.check(EndLease(lease=lease))
+        except PermissionDenied as error:
+            self._refuse(request, rights, error)
+            return
+        if lease:
+            self._read_lease(_LeaseUse(request, rights, lease, None), now_us)
+        else:
+            self._node.renew(request, lease, now_us)
+
+    def outcomes_for_clients(self, outcomes: Sequence[RequestOutcome]) -> list[RequestOutcome]:
+        """Return the outcomes of the node without its own reads, and those that it has added."""
+        found, self._outcomes = self._outcomes, []
+        for outcome in outcomes:
+            use = outcome.request
+            if not isinstance(use, _LeaseUse):
+                found.append(outcome)
+                continue
+            self._reading_count -= 1
+            if isinstance(outcome, QueryAnswered):
+                self._read.append(use)
+                self.has_more = True
+            else:
+                assert isinstance(outcome, NotLeader | OutcomeUnknown | RequestRejected)
+                found.append(replace(outcome, request=use.request))
+        self.is_waiting = self._reading_count > 0
+        return found
+
+    def resume(self, now_us: int) -> None:
+        """Check the requests whose read is done against their leases, and pass them on."""
+        uses, self._read, self.has_more = self._read, [], False
+        for use in uses:
+            # A lease that has ended has no names, and never comes back. Its command must go on,
+            # because it may be a repetition whose result is stored.
+            try:
+                use.rights.check_lease(use.lease, self._node.lease_names(use.lease) or ())
+            except PermissionDenied as error:
+                self._refuse(use.request, use.rights, error)
+                continue
+            if use.lease > self._node.applied_index:
+                self._answer_without_lease(use)
+            elif use.command is None:
+                self._node.renew(use.request, use.lease, now_us)
+            else:
+                self._node.submit([(use.request, use.command)], now_us)
+
+    def _answer_without_lease(self, use: _LeaseUse) -> None:
+        """Answer for a lease that is not granted yet: it may be anybody's when the command runs."""
+        if use.command is None:
+            self._add(RequestRejected(request=use.request, reason=f"there is no lease {use.lease}"))
+        else:
+            body = pack_extended_result(NoLease())
+            self._add(QueryAnswered(use.request, self._node.applied_index, body))
+
+    def _read_lease(self, use: _LeaseUse, now_us: int) -> None:
+        self._reading_count += 1
+        self.is_waiting = True
+        self._node.ask([(use, pack_lease_query(DescribeLease(lease=use.lease)))], now_us)
+
+    def _refuse(self, request: object, rights: Rights, error: Exception) -> None:
+        if isinstance(error, PermissionDenied):
+            self._deny(request, rights, str(error))
+        else:
+            self._add(RequestRejected(request=request, reason=str(error)))
+
+    def _add(self, outcome: RequestOutcome) -> None:
+        self._outcomes.append(outcome)
+        self.is_waiting = True
+
+
+def _check_command(command: bytes, rights: Rights) -> int:
+    """Return the lease that a command uses, or 0. Raises PermissionDenied and ProtocolError."""
+    if not is_extended(command):
+        rights.check(unpack_command(command)[1])
+        return 0
+    _, parsed = unpack_extended(command)
+    if not isinstance(parsed, ClientCommand):
+        raise ProtocolError("only the leader itself may append this command")
+    rights.check(parsed)
+    return lease_of(parsed)
+
+
+def _checked_query(query: bytes, rights: Rights) -> bytes:
+    """Return the query to answer. Raises PermissionDenied and ProtocolError."""
+    is_about_lease = query.startswith(LEASE_QUERY_START)
+    parsed = unpack_lease_query(query) if is_about_lease else unpack_query(query)
+    if parsed == _REVISION_QUERY and not rights.may_read(b"?") and not rights.is_empty:
+        return _EMPTY_QUERY
+    rights.check(parsed)
+    return query

@@ -1,0 +1,173 @@
+"""Real daemons, and client keys with rights."""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from raftpi.cli.arguments import MODULES
+from raftpi.cli.main import main
+from raftpi.client import Client
+from raftpi.errors import PermissionDenied, Unavailable
+from tests.cluster.guarded import GuardedCluster
+from tests.cluster.waiting import wait_until
+
+RIGHTS = {
+    "write": 'write = ["in/"]',
+    "read": 'read = ["in/"]',
+    "other": 'write = ["out/"]',
+    "none": "",
+}
+ADMIN = {"anna"}
+ROLES = {*ADMIN, "bob"}
+WRITERS = {*ROLES, "write"}
+READERS = {*WRITERS, "read"}
+ALL = {*READERS, "other"}
+LINE = '{"key": "in/line", "value": "1"}\n'
+# The words, standard input, and the keys with which it works.
+COMMANDS = [
+    ("put in/k 1", "", WRITERS),
+    ("put in/ttl 1 --ttl 60s", "", WRITERS),
+    ("ttl in/ttl", "", READERS),
+    ("get in/k", "", READERS),
+    ("get in/k --stale", "", READERS),
+    ("cas in/k 1 1", "", WRITERS),
+    ("list in/", "", READERS),
+    ("list", "", ROLES),
+    ("delete --prefix in/gone", "", WRITERS),
+    ("txn", '{"operations": [{"op": "set", "key": "in/t", "value": "1"}]}', WRITERS),
+    ("export in/", "", READERS),
+    ("export", "", ROLES),
+    ("import", LINE, WRITERS),
+    ("backup all.jsonl", "", ROLES),
+    ("restore all.jsonl --prefix in/k", "", WRITERS),
+    ("lock in/lock true", "", WRITERS),
+    ("locks in/", "", READERS),
+    ("status", "", ALL),
+    ("member list", "", {*ALL, "none"}),  # it also lists members that it cannot reach
+    ("upgrade status", "", ALL),
+    ("identify pi1", "", ROLES),
+    ("transfer", "", ADMIN),
+]
+# Those that do not end by themselves, or take long. They are only run with keys that are denied.
+DENIED_COMMANDS = [("watch in/", READERS), ("chaos partition --for 1", ADMIN)]
+# They work on this computer or on a board, or only ask for the members and their status.
+OTHER_COMMANDS = {
+    *("demo", "cluster", "node", "web", "discover", "fsck", "rejoin", "recover", "led", "doctor"),
+    *("keys", "web-token", "sim", "search", "help", "version", "completion"),
+}
+
+
+@pytest.fixture
+def guarded(tmp_path: Path) -> Iterator[GuardedCluster]:
+    cluster = GuardedCluster(tmp_path)
+    cluster.write_rights(**RIGHTS)
+    cluster.start()
+    yield cluster
+    cluster.stop()
+
+
+def connect(guarded: GuardedCluster, name: str) -> Client:
+    return Client(key=guarded.key_file(name), timeout_s=20)
+
+
+def reload(guarded: GuardedCluster, **rights: str) -> None:
+    def counts() -> list[int]:
+        return [guarded.log(i).count("has reloaded the trusted keys") for i in guarded.nodes]
+
+    guarded.write_rights(**rights)
+    wanted = [count + 1 for count in counts()]
+    for node_id in guarded.nodes:
+        guarded.reload(node_id)
+    wait_until(lambda: counts() == wanted, "all nodes have reloaded")
+
+
+def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: GuardedCluster) -> None:
+    with (
+        connect(guarded, "anna") as anna,
+        connect(guarded, "bob") as bob,
+        connect(guarded, "write") as writer,
+        connect(guarded, "read") as reader,
+    ):
+        writer.put("in/k", "1", ttl_s=60)
+        with writer.lease(ttl_s=60) as lease, writer.lock("in/lock"):
+            writer.put("in/leased", "1", lease=lease)
+            assert [lock.name for lock in reader.locks("in/")] == [b"in/lock"]
+        assert [entry.key for entry in reader.list("in/")] == [b"in/k"]
+        for number in range(20):
+            with pytest.raises(PermissionDenied, match="the key read has no right to write 'in/"):
+                reader.put("in/" + "x" * number, "2")
+        journal = "".join(guarded.log(i) for i in guarded.nodes)
+        assert 1 <= journal.count("denies a request: the key read has no right to write") <= 6
+
+        wait_until(lambda: len(anna.status()) == 3, "all nodes run")
+        watches = [client.watch("in/") for client in (writer, reader, bob, anna)]
+        anna.put("in/k", "2")
+        for watch in watches:
+            assert watch.wait(timeout_s=20).changes[0].value == b"2"
+        # One is narrowed, one is removed, and one had a role, and still is in trusted.toml.
+        reload(guarded, write='write = ["in/x"]', bob='read = ["out/"]')
+        anna.put("in/k", "3")
+        assert watches.pop().wait(timeout_s=20).changes[0].value == b"3"
+        for watch in watches:
+            with pytest.raises(PermissionDenied):
+                watch.wait(timeout_s=20)
+        assert "the key bob of rights.toml is also in trusted.toml" in guarded.log(1)
+    with (
+        Client(key=guarded.key_file("read"), timeout_s=0.5) as removed,
+        pytest.raises(Unavailable),
+    ):
+        removed.get("in/k")
+
+
+def test_every_command_has_a_row() -> None:
+    named = {row[0].split()[0] for row in (*COMMANDS, *DENIED_COMMANDS)}
+    assert named | OTHER_COMMANDS == set(MODULES)
+
+
+@pytest.mark.slow
+def test_commands_work_with_just_the_right_that_they_need(
+    guarded: GuardedCluster,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    def run(name: str, words: str, text: str) -> tuple[int, str]:
+        timeout = "0.2" if name == "none" else "20"
+        options = ["--key", str(guarded.key_file(name)), "--timeout", timeout]
+        if words.startswith("lock "):  # it starts processes, and waits for ever without --wait
+            command = [sys.executable, "-m", "raftpi", *options, "lock", "--wait", timeout]
+            done = subprocess.run(
+                [*command, *words.split()[1:]], capture_output=True, text=True, check=False
+            )
+            return done.returncode, done.stderr
+        Path("input").write_text(text)
+        with Path("input").open() as file:
+            monkeypatch.setattr(sys, "stdin", file)
+            return main([*options, *words.split()]), capsys.readouterr().err
+
+    (tmp_path / "work").mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    wrong = []
+    with connect(guarded, "anna") as anna:
+        anna.put("out/k", "1", ttl_s=600)
+        rows = [(words, text, ALL | {"none"}, good) for words, text, good in COMMANDS]
+        rows += [(words, "", ALL - good, good) for words, good in DENIED_COMMANDS]
+        for words, text, names, good in rows:
+            for name in sorted(names):
+                if words.startswith(("delete", "import", "restore")):  # they need something to do
+                    anna.delete("in/line")
+                    anna.put("in/gone", "")
+                    anna.put("in/k", words)
+                code, said = run(name, words, text)
+                is_denied = code == 1 and ("right" in said or "admin key" in said)
+                if not (code == 0 if name in good else code > 0 if name == "none" else is_denied):
+                    wrong.append((words, name, code, said))
+    assert not wrong, "\n".join(map(str, wrong))
+    assert run("read", "backup some.jsonl", "") == (
+        1,
+        "raftpi: the key read has no right to read all keys\n",
+    )
+    assert sorted(path.name for path in Path().iterdir()) == ["all.jsonl", "input"]
