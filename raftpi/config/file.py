@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, shown
+from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, origin_of, shown
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import Endpoint, parse_endpoint, parse_listen
 from raftpi.raft.configuration import PROFILES, Timing
@@ -125,6 +125,7 @@ class WebSection:
     tokens: Path | None
     certificate: Path | None
     certificate_key: Path | None
+    origins: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -511,6 +512,7 @@ def _build(values: dict[str, dict[str, Any]], members: tuple[MemberAddress, ...]
         ),
         web=WebSection(
             listen=parse_listen(values["web"].pop("listen")),
+            origins=tuple(filter(None, map(origin_of, values["web"].pop("origins")))),
             **{name: Path(text) if text else None for name, text in values["web"].items()},
         ),
         lamp=LedSection(**values["lamp"]),

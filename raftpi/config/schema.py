@@ -5,6 +5,7 @@ docs/CONFIGURATION.md from it. A file that was valid before must stay valid: nam
 defaults may only be extended.
 """
 
+import ipaddress
 import re
 from dataclasses import dataclass
 from enum import Enum
@@ -15,6 +16,9 @@ from raftpi.health.status_led import CHOOSABLE_PATTERNS
 from raftpi.raft.configuration import PROFILES
 
 URL_PATTERN = re.compile(r"https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?(/[!-~]*)?")
+ORIGIN_PATTERN = re.compile(
+    r"(?P<scheme>https?)://(?P<host>\[[0-9a-f:]+\]|[a-z0-9._-]+)(:(?P<port>[0-9]{1,5}))?/?"
+)
 NAME_PATTERN = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 
 
@@ -29,6 +33,7 @@ class ValueType(Enum):
     ENDPOINT = "endpoint"
     LISTEN = "address and port"
     URL = "address of a page"
+    ORIGINS = "list of origins"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,7 +47,7 @@ class ConfigKey:
     name: str
     kind: ValueType
     doc: str
-    default: int | bool | str | None = None
+    default: int | bool | str | tuple[()] | None = None
     minimum: int = 0
     maximum: int = 0
     choices: tuple[str, ...] = ()
@@ -74,6 +79,8 @@ class ConfigKey:
                 return '"HOST:PORT"'
             case ValueType.URL:
                 return 'a URL like "http://pi1.local:8000", or "" for none'
+            case ValueType.ORIGINS:
+                return 'a list like ["http://nas.local:8123"], without paths or wildcards'
 
     def problem(self, value: object) -> str | None:
         """Return what is wrong with `value`, to follow the setting's name, or None."""
@@ -82,6 +89,9 @@ class ConfigKey:
         if self.kind in (ValueType.ENDPOINT, ValueType.LISTEN) and isinstance(value, str):
             reason = endpoint_problem(value, self.schemes)
             return None if reason is None else f"must be {self.allowed()}: {reason}"
+        if self.kind is ValueType.ORIGINS and isinstance(value, list):
+            wrong = next(one for one in value if origin_of(one) is None)
+            return f"must be {self.allowed()}, but it contains {shown(wrong)}"
         return f"must be {self.allowed()}, not {shown(value)}"
 
     def _fits(self, value: object) -> bool:
@@ -107,8 +117,31 @@ class ConfigKey:
                 if not isinstance(value, str):
                     return False
                 return value == self.default or URL_PATTERN.fullmatch(value) is not None
+            case ValueType.ORIGINS:
+                return isinstance(value, list | tuple) and all(map(origin_of, value))
             case ValueType.ENDPOINT | ValueType.LISTEN:
                 return False
+
+
+def origin_of(value: object) -> str | None:
+    """Return the address of a website as browsers write it in the header Origin, or None.
+
+    That is in lower case, without the default port and without a slash (RFC 6454, section 6.2).
+    """
+    found = ORIGIN_PATTERN.fullmatch(value.lower()) if isinstance(value, str) else None
+    if found is None:
+        return None
+    scheme, host = found["scheme"], found["host"]
+    default_port = 443 if scheme == "https" else 80
+    port = int(found["port"] or default_port)
+    if not 0 < port <= 65_535:
+        return None
+    if host.startswith("["):
+        try:
+            host = f"[{ipaddress.IPv6Address(host[1:-1])}]"
+        except ValueError:
+            return None
+    return f"{scheme}://{host}" + ("" if port == default_port else f":{port}")
 
 
 def shown(value: object) -> str:
@@ -123,6 +156,8 @@ def shown(value: object) -> str:
         return "a section"
     elif isinstance(value, list):
         return "a list"
+    elif value == ():
+        return "[]"
     else:
         text = str(value)
     return text if len(text) <= 60 else text[:57] + "..."
@@ -228,6 +263,13 @@ _WEB_KEYS: tuple[ConfigKey, ...] = (
             "certificate": "file with the TLS certificate chain (PEM); if set, HTTPS is used",
             "certificate_key": "file with the secret key of `certificate` (PEM)",
         }.items()
+    ),
+    ConfigKey(
+        section="web",
+        name="origins",
+        kind=ValueType.ORIGINS,
+        default=(),
+        doc="websites whose pages may use the gateway with a token (CORS); needs `tokens`",
     ),
 )
 

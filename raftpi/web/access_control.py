@@ -6,7 +6,8 @@ every request before the application receives it, and limits the size of the bod
 A page of another website can make the browser of its visitor send requests to the gateway. The
 browser then names the website in the headers Origin and Sec-Fetch-Site. But the website can also
 let its own domain name point to the address of this board (DNS rebinding), which only the Host
-header shows. So both are checked, even where no token is needed.
+header shows. So both are checked, even where no token is needed. The pages of
+`web.origins` are let in with a token in the Authorization header, and never with the cookie.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ import time
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping
+from functools import partial
 from hashlib import sha256
 from http import HTTPStatus
 from urllib.parse import parse_qs, urlsplit
@@ -28,16 +30,16 @@ from raftpi.config.file import Config, WebSection
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import parse_endpoint
 from raftpi.system.systemd import Journal
+from raftpi.web import cors
 from raftpi.web.large_bodies import UPLOADS_BYTES, WAIT_S, ByteBudget
-from raftpi.web.tokens import ADMIN, Tokens
+from raftpi.web.token_guard import TokenGuard
+from raftpi.web.tokens import ADMIN, READ, Token, Tokens
 
 REQUESTS_PER_S, REQUEST_BURST_COUNT = 200, 600
 # Limits for the journal lines of each kind, so that many requests do not wear out the SD card.
 LINES_PER_S, LINE_BURST_COUNT, LINE_CHARS = 0.1, 20, 300
 STREAM_COUNT = 32
 WRONG_TOKEN_S = 1.0
-# How often the token of a request that waits for events is checked.
-TOKEN_S = 5.0
 BODY_S = 60.0
 # The allowed size of a body in addition to the largest key and value, for the JSON around them.
 MORE_BODY_BYTES = 65_536
@@ -63,7 +65,8 @@ IMAGE_POLICY = b"default-src 'none'; style-src 'unsafe-inline'"
 class AccessControl:
     """ASGI middleware that passes only permitted requests to the application.
 
-    The application finds the user's name and role in `scope["state"]`.
+    The application finds `user`, `role` and, for the role "limited", `rights` in `scope["state"]`.
+    It may put the reason for a 403 there as `refusal`.
     """
 
     def __init__(
@@ -75,11 +78,12 @@ class AccessControl:
     ) -> None:
         """Read the tokens. Raises KeyProblem for an invalid token file.
 
-        Raises ConfigurationError if other machines can reach the gateway and there are no tokens.
+        Raises ConfigurationError if other machines or websites can use the gateway without tokens.
         """
         self._app, self._journal, self._sleep = app, journal, sleep
         self._body_bytes = config.cluster.key_bytes + config.cluster.value_bytes + MORE_BODY_BYTES
         self._tokens = _open_tokens(config.web, journal)
+        self._origins = {origin.encode() for origin in config.web.origins}
         self._requests = RateLimiter(per_s=REQUESTS_PER_S, burst_count=REQUEST_BURST_COUNT)
         self._lines = RateLimiter(per_s=LINES_PER_S, burst_count=LINE_BURST_COUNT)
         self._skipped_lines: Counter[str] = Counter()
@@ -110,38 +114,48 @@ class AccessControl:
         client = client_network((scope.get("client") or "?")[0])
         state = scope.setdefault("state", {})
         status = 0
+        headers = dict(scope["headers"])
+        origin = self._named_origin(scope, headers)
+        if origin:
+            headers.pop(b"cookie", None)
 
         async def send_with_headers(message: Message) -> None:
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
                 message["headers"] = self._add_headers(path, message.get("headers", []))
+                if self._origins:
+                    message["headers"] += cors.response_headers(origin)
             await send(message)
 
         try:
-            headers = dict(scope["headers"])
-            self._check(scope, headers, client)
-            state["user"], state["role"] = await self._identify(scope, headers, receive)
-            await self._serve(scope, headers, receive, send_with_headers)
+            self._check(scope, headers, client, is_named_origin=bool(origin))
+            token = await self._identify(scope, headers, receive, may_log_in=not origin)
+            await self._serve(scope, headers, token, receive, send_with_headers)
         except GuardResponse as answer:
             if str(answer):
-                self._log(
-                    str(answer.status),
-                    f"rejected a request from {client}: {answer}",
-                    "warning",
-                    client,
-                )
+                self._log_rejection(answer.status, str(answer), client)
             # Without a token, a client learns only what its own headers have caused.
             is_told = "role" in state or answer.status in (403, 421)
             await _send(answer, send_with_headers, detail=str(answer) if is_told else "")
             return
-        if method not in READ_METHODS and (status >= 400 or not RENEWAL.fullmatch(path)):
+        if "refusal" in state:
+            self._log_rejection(status, state["refusal"], client)
+        elif method not in READ_METHODS and (status >= 400 or not RENEWAL.fullmatch(path)):
             user = state["user"] or client
             kind = str(status) if status >= 400 else "data" if path.startswith(DATA) else path
             self._log(kind, f"{user}: {method} {path!r}: {status}", "info", client)
 
-    def _check(self, scope: Scope, headers: Mapping[bytes, bytes], client: str) -> None:
-        """Check the rate, the Host header, and that no other website sent the request."""
+    def _named_origin(self, scope: Scope, headers: Mapping[bytes, bytes]) -> bytes:
+        """Return the origin if another website sent the request and may do so, or else b""."""
+        origin = headers.get(b"origin", b"")
+        is_named = origin in self._origins and is_cross_site(scope["method"], headers, scope)
+        return origin if is_named else b""
+
+    def _check(
+        self, scope: Scope, headers: Mapping[bytes, bytes], client: str, *, is_named_origin: bool
+    ) -> None:
+        """Check the rate, the Host header, and the website that sent it. Answer a preflight."""
         wait_s = self._requests.wait_s(client)
         if wait_s:
             raise GuardResponse(429, "too many requests", _retry_after(wait_s))
@@ -149,21 +163,26 @@ class AccessControl:
         if not is_known(host, self._names, scope):
             remedy = "if this is a name of the board, set it as `web` in its [[member]]"
             raise GuardResponse(421, f"unknown host name {host!r}; {remedy}")
+        if is_named_origin:
+            if cors.is_preflight(scope["method"], headers):
+                raise GuardResponse(200, "", cors.PREFLIGHT_HEADERS)
+            return
         if scope["path"] != HEALTH and is_cross_site(scope["method"], headers, scope):
             site = headers.get(b"origin", b"unknown").decode("latin-1")
             raise GuardResponse(
                 403,
                 f"sent by a page of another website: Origin is {site!r}, Host is {host!r}. "
+                "To allow it, add it to `origins` in [web]. "
                 "A proxy must pass Host on unchanged (nginx: proxy_set_header Host $http_host)",
             )
 
     async def _identify(
-        self, scope: Scope, headers: Mapping[bytes, bytes], receive: Receive
-    ) -> tuple[str, str]:
-        """Return the name and the role of the user."""
+        self, scope: Scope, headers: Mapping[bytes, bytes], receive: Receive, *, may_log_in: bool
+    ) -> Token | None:
+        """Return the user's token, or None if the gateway has no tokens."""
         if self._tokens is None:
-            return "", ADMIN
-        method, is_log_in = scope["method"], scope["path"] == LOGIN_PATH
+            return None
+        method, is_log_in = scope["method"], may_log_in and scope["path"] == LOGIN_PATH
         if is_log_in and method == "POST":
             secret = token_in_form(await _body(receive, FORM_BYTES))
         else:
@@ -173,10 +192,8 @@ class AccessControl:
         if holder is not None and is_log_in:
             cookie = cookie_with(secret, is_encrypted=scope["scheme"] == "https")
             raise GuardResponse(303, "", {b"location": b"/", b"set-cookie": cookie})
-        if holder is not None and holder.role == "limited":
-            raise GuardResponse(403, "this gateway does not check rights")
         if holder is not None:
-            return holder.name, holder.role
+            return holder
         if scope["path"] == HEALTH:
             raise GuardResponse(200)
         if secret:
@@ -191,18 +208,17 @@ class AccessControl:
         raise GuardResponse(401, reason if secret else "", policy, page)
 
     async def _serve(
-        self, scope: Scope, headers: Mapping[bytes, bytes], receive: Receive, send: Send
+        self,
+        scope: Scope,
+        headers: Mapping[bytes, bytes],
+        token: Token | None,
+        receive: Receive,
+        send: Send,
     ) -> None:
         """Pass the request to the application, with its whole body."""
-        if (
-            scope["method"] not in READ_METHODS
-            and scope["path"] != TEXT_COMMANDS
-            and scope["state"]["role"] != ADMIN
-        ):
-            raise GuardResponse(403, f"{scope['state']['user']} may only read")
-        receive_later = self._while_permitted(headers, receive)
+        _admit(scope, token)
         if b"content-length" not in headers and b"transfer-encoding" not in headers:
-            await self._pass_on(scope, receive_later, send)
+            await self._pass_with_token(scope, headers, token, b"", receive, send)
             return
         length = headers.get(b"content-length", b"0")
         if not length.isdigit() or int(length) > self._body_bytes:
@@ -217,10 +233,41 @@ class AccessControl:
             text = "too many large requests at the same time"
             raise GuardResponse(503, text, _retry_after(1)) from None
         try:
-            with_body = replayed(await _body(receive, self._body_bytes), receive_later)
-            await self._pass_on(scope, with_body, send)
+            body = await _body(receive, self._body_bytes)
+            await self._pass_with_token(scope, headers, token, body, receive, send)
         finally:
             self._uploads.release(taken_bytes)
+
+    async def _pass_with_token(
+        self,
+        scope: Scope,
+        headers: Mapping[bytes, bytes],
+        token: Token | None,
+        body: bytes,
+        receive: Receive,
+        send: Send,
+    ) -> None:
+        """Pass the request on. If its token changes before it has an answer, begin again.
+
+        So a long poll is answered, or refused, by the rights of that moment.
+        """
+        if token is None or self._tokens is None:
+            await self._pass_on(scope, replayed(body, receive), send)
+            return
+        while True:
+            is_valid = partial(self._tokens.is_unchanged, token)
+            if is_valid():  # the body may have taken a minute
+                guard = TokenGuard(is_valid, receive, send)
+                # A write that was done must be answered, and never be repeated.
+                send_guarded = guard.send if scope["method"] in READ_METHODS else send
+                await self._pass_on(dict(scope), replayed(body, guard.receive), send_guarded)
+                if not guard.has_withheld_response:
+                    return
+                scope["state"].pop("refusal", None)
+            token = self._tokens.holder(token_in_headers(headers))
+            if token is None:
+                raise GuardResponse(401, "invalid token", {b"www-authenticate": b"Bearer"})
+            _admit(scope, token)
 
     async def _pass_on(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass the request to the application, unless there are too many event streams."""
@@ -239,23 +286,6 @@ class AccessControl:
         finally:
             self._stream_count -= 1
 
-    def _while_permitted(self, headers: Mapping[bytes, bytes], receive: Receive) -> Receive:
-        """Return a `receive` that reports a disconnect as soon as the token is revoked.
-
-        Event streams and long polls wait for this.
-        """
-
-        async def receive_while_valid() -> Message:
-            while self._tokens is None or self._tokens.holder(token_in_headers(headers)):
-                try:
-                    async with asyncio.timeout(TOKEN_S):
-                        return await receive()
-                except TimeoutError:
-                    continue
-            return {"type": "http.disconnect"}
-
-        return receive_while_valid
-
     def _add_headers(
         self, path: str, headers: Iterable[tuple[bytes, bytes]]
     ) -> list[tuple[bytes, bytes]]:
@@ -268,6 +298,9 @@ class AccessControl:
         if path == HEALTH:
             security[b"cross-origin-resource-policy"] = b"cross-origin"
         return [*headers, *((name, value) for name, value in security.items() if name not in given)]
+
+    def _log_rejection(self, status: int, reason: str, client: str) -> None:
+        self._log(str(status), f"rejected a request from {client}: {reason}", "warning", client)
 
     def _log(self, kind: str, text: str, severity: str, client: str) -> None:
         """Write a line to the journal, unless there were many of this kind just now."""
@@ -296,16 +329,35 @@ class GuardResponse(Exception):
         self.status, self.headers, self.page = status, headers or {}, page
 
 
+def _admit(scope: Scope, token: Token | None) -> None:
+    """Tell the application who the user is. Raises GuardResponse for a write of the role "read"."""
+    if token is None:
+        scope["state"].update(user="", role=ADMIN)
+        return
+    scope["state"].update(user=token.name, role=token.role, rights=token.rights)
+    if (
+        token.role == READ
+        and scope["method"] not in READ_METHODS
+        and scope["path"] != TEXT_COMMANDS
+    ):
+        raise GuardResponse(403, f"{token.name} may only read")
+
+
 def _open_tokens(web: WebSection, journal: Journal) -> Tokens | None:
     if web.tokens is not None:
         if not web.listen.is_loopback and web.certificate is None:
             text = "web tokens are sent unencrypted: set certificate and certificate_key in [web]"
             journal.log(text, "warning")
         return Tokens(web.tokens, lambda text: journal.log(text, "error"))
-    if web.listen.is_loopback:
+    if web.listen.is_loopback and not web.origins:
         return None
+    reason = (
+        "`origins` lets other websites in"
+        if web.listen.is_loopback
+        else f"other machines can reach {web.listen.host}"
+    )
     raise ConfigurationError(
-        f"other machines can reach {web.listen.host}, so the gateway needs tokens: set tokens = "
+        f"{reason}, so the gateway needs tokens: set tokens = "
         '"/etc/raftpi/web-tokens.toml" in [web], and create one: raftpi web-token NAME --admin'
     )
 

@@ -6,6 +6,7 @@ imported from a zip archive.
 
 import asyncio
 import gzip
+import json
 import pkgutil
 import re
 import zlib
@@ -17,6 +18,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from raftpi.access.rights import Rights
 from raftpi.web import backup_api, chaos_api, cluster_api, coordination_api, kv_api, metrics_api
 from raftpi.web.endpoint import (
     ANY,
@@ -28,6 +30,7 @@ from raftpi.web.endpoint import (
     description,
     gateway_of,
     is_admin,
+    is_limited,
     object_schema,
     routes,
 )
@@ -78,8 +81,15 @@ def end_streams(app: Starlette) -> None:
 
 async def events(request: Request) -> Response:
     """Stream the events of the cluster."""
-    may = "true" if is_admin(request) else "false"
-    return EventStream(request.app.state.subscribers, f'{{"write":{may},"break":{may}}}')
+    can: dict[str, object] = dict.fromkeys(("write", "break"), is_admin(request))
+    rights: Rights | None = request.state.rights if is_limited(request) else None
+    if rights is not None:
+        can["prefixes"] = {
+            "read": [prefix.decode() for prefix in rights.read],
+            "write": [prefix.decode() for prefix in rights.write],
+        }
+    permissions = json.dumps(can, separators=(",", ":"))
+    return EventStream(request.app.state.subscribers, permissions, rights)
 
 
 async def openapi(request: Request) -> Response:
@@ -134,6 +144,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/events",
         handler=events,
+        allows_limited=True,
         summary="Live events of the cluster, as server-sent events",
         response=ANY,
         media_type=EventStream.media_type,
@@ -141,6 +152,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/openapi.json",
         handler=openapi,
+        allows_limited=True,
         summary="This description",
         response=object_schema(paths=ANY),
     ),

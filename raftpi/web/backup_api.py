@@ -24,7 +24,7 @@ MEDIA_TYPE = "application/jsonl"
 
 
 async def backup(request: Request) -> Response:
-    """Return a backup of all keys. Raises Problem without an admin token."""
+    """Return a backup of all keys. Raises PermissionDenied without an admin token."""
     require_admin(request)
     config_path = gateway_of(request).config_path
     if config_path is None:

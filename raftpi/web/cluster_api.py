@@ -114,12 +114,14 @@ ENDPOINTS = (
     ApiOperation(
         path="/client/status",
         handler=status,
+        allows_limited=True,
         summary="The status of this node and, in `nodes`, of all nodes",
         response={"allOf": [_NODE, object_schema(nodes=list_of(_NODE))]},
     ),
     ApiOperation(
         path="/client/leader",
         handler=leader,
+        allows_limited=True,
         summary="The leader, and the URL of its dashboard if it is configured",
         response=object_schema(leader=COUNT, name=TEXT, term=COUNT, url=TEXT),
     ),
@@ -144,12 +146,14 @@ ENDPOINTS = (
     ApiOperation(
         path="/healthz",
         handler=health,
+        allows_limited=True,
         summary="Whether this gateway runs",
         response=ANY,
     ),
     ApiOperation(
         path="/readyz",
         handler=readiness,
+        allows_limited=True,
         summary="Whether the cluster has a quorum and a leader",
         response=object_schema(status=TEXT),
     ),

@@ -37,7 +37,7 @@ from raftpi.web.endpoint import (
     JsonResponse,
     Problem,
     calls_cluster,
-    gateway_of,
+    client_of,
     json_object,
     key_of,
     list_of,
@@ -45,7 +45,6 @@ from raftpi.web.endpoint import (
     number_in_query,
     object_schema,
     read_result,
-    require_admin,
 )
 from raftpi.web.expiry import LEASE_PARAMETER, TTL_PARAMETERS, TTL_S, with_expiry
 from raftpi.web.json_commands import allow_null, data_schema
@@ -88,9 +87,8 @@ async def grant(request: Request) -> Response:
 
 async def renew(request: Request) -> Response:
     """Renew a lease. It does not wait for the other requests of this gateway."""
-    require_admin(request)
     try:
-        await gateway_of(request).client.renew(_lease_in_path(request))
+        await client_of(request).renew(_lease_in_path(request))
     except LeaseLost as error:
         raise Problem(404, str(error), "failed") from error
     return JsonResponse({"outcome": "renewed"})
@@ -117,7 +115,7 @@ def _lease_in_path(request: Request) -> int:
 @calls_cluster
 async def locks(request: Request) -> Response:
     """Return all locks with a prefix."""
-    client = gateway_of(request).client
+    client = client_of(request)
     found = await read_result(client.locks(name_in_query(request, "prefix")))
     return JsonResponse({"items": [lock_document(lock) for lock in found]})
 
@@ -203,6 +201,7 @@ ENDPOINTS = (
         method="POST",
         path="/v1/transaction",
         handler=transaction,
+        allows_limited=True,
         summary="Run several operations at once if all conditions hold, or else none",
         parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
@@ -214,6 +213,7 @@ ENDPOINTS = (
         method="POST",
         path="/v1/leases",
         handler=grant,
+        allows_limited=True,
         summary="Grant a lease, which ends if it is not renewed within its time to live",
         parameters=TTL_PARAMETERS,
         body=object_schema({"ttl_s": TTL_S}),
@@ -224,6 +224,7 @@ ENDPOINTS = (
         method="POST",
         path="/v1/leases/{lease}/renew",
         handler=renew,
+        allows_limited=True,
         summary="Renew a lease",
         response=object_schema(outcome={"const": "renewed"}),
         errors=(404, 504),
@@ -232,6 +233,7 @@ ENDPOINTS = (
         method="DELETE",
         path="/v1/leases/{lease}",
         handler=end,
+        allows_limited=True,
         summary="End a lease at once, with its keys and locks. Only its owner may do this",
         response=CHANGED,
         errors=(404, 504),
@@ -239,6 +241,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/locks",
         handler=locks,
+        allows_limited=True,
         summary="All locks whose names begin with `prefix`",
         parameters=(PREFIX,),
         response=object_schema(items=list_of(_LOCK_STATE)),
@@ -247,6 +250,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/locks/{name}",
         handler=lock_state,
+        allows_limited=True,
         summary="Who holds a lock; with `after`, as soon as this changes",
         parameters=WAITING,
         response=_LOCK_STATE,
@@ -257,6 +261,7 @@ ENDPOINTS = (
         method="POST",
         path="/v1/locks/{name}",
         handler=lock,
+        allows_limited=True,
         summary="Request a lock for a lease, which waits for it if the answer has no `token`",
         parameters=(LEASE_PARAMETER,),
         body={**data_schema(["value"], ["value"], lease=LEASE), "required": []},
@@ -267,6 +272,7 @@ ENDPOINTS = (
         method="DELETE",
         path="/v1/locks/{name}",
         handler=unlock,
+        allows_limited=True,
         summary="Release a lock, or wait for it no more",
         parameters=tuple(
             {"in": "query", "name": name, "required": True, "schema": LEASE}

@@ -20,11 +20,14 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from raftpi import __version__
-from raftpi.errors import RaftpiError, Timeout, Unavailable
+from raftpi.access.rights import Rights
+from raftpi.errors import PermissionDenied, RaftpiError, Timeout, Unavailable
 from raftpi.formats.json_documents import MAX_REVISION
 from raftpi.formats.json_input import read_object
+from raftpi.web.checked_client import CheckedClient
 from raftpi.web.gateway import Gateway
 from raftpi.web.large_bodies import SMALL_BYTES, PacedResponse
+from raftpi.web.tokens import LIMITED
 
 T = TypeVar("T")
 Handler = Callable[[Request], Awaitable[Response]]
@@ -45,7 +48,8 @@ class ApiOperation:
     `response` and `body` are JSON schemas; `media_type` is the type of the response. `errors` are
     the statuses of its own errors, in addition to `ACCESS_ERRORS`. `parameters` are those of the
     query and the headers, and `headers` those of the response, both as in OpenAPI. `needs_body`:
-    there must be a body, although its schema requires no field.
+    there must be a body, although its schema requires no field. `allows_limited`: tokens with
+    rights for prefixes may use it; its handler must reach data only through `client_of`.
     """
 
     method: str = "GET"
@@ -57,6 +61,7 @@ class ApiOperation:
     errors: tuple[int, ...] = ()
     body: Schema | None = None
     needs_body: bool = False
+    allows_limited: bool = False
     parameters: tuple[Schema, ...] = ()
     media_type: str = JSON_TYPE
     headers: Schema = field(default_factory=dict)
@@ -64,21 +69,27 @@ class ApiOperation:
 
 def routes(endpoints: Iterable[ApiOperation]) -> list[Route]:
     """Return one route for each path, with the handlers of all its methods."""
-    paths: dict[str, dict[str, Handler]] = {}
+    paths: dict[str, dict[str, ApiOperation]] = {}
     for endpoint in endpoints:
-        paths.setdefault(endpoint.path, {})[endpoint.method] = endpoint.handler
-    return [_route(path, handlers) for path, handlers in paths.items()]
+        paths.setdefault(endpoint.path, {})[endpoint.method] = endpoint
+    return [_route(path, operations) for path, operations in paths.items()]
 
 
-def _route(path: str, handlers: Mapping[str, Handler]) -> Route:
+def _route(path: str, operations: Mapping[str, ApiOperation]) -> Route:
     async def run(request: Request) -> Response | PacedResponse:
-        response = await handlers["GET" if request.method == "HEAD" else request.method](request)
+        operation = operations["GET" if request.method == "HEAD" else request.method]
+        if is_limited(request) and not operation.allows_limited:
+            raise PermissionDenied(
+                f"{request.state.rights.owner} has rights only for prefixes; {operation.method} "
+                f"{path} needs a token without this limit"
+            )
+        response = await operation.handler(request)
         if len(response.body) <= SMALL_BYTES:
             return response
         return PacedResponse(response, request.app.state.downloads)
 
     # A key or the name of a lock may contain slashes and line breaks.
-    route = Route(re.sub("{(key|name)}", r"{\1:path}", path), run, methods=list(handlers))
+    route = Route(re.sub("{(key|name)}", r"{\1:path}", path), run, methods=list(operations))
     route.path_regex = re.compile(route.path_regex.pattern, re.DOTALL)
     return route
 
@@ -92,15 +103,30 @@ def gateway_of(request: Request) -> Gateway:
     return gateway
 
 
+def client_of(request: Request) -> CheckedClient:
+    """Return the client with the rights of the user."""
+    rights: Rights | None = None
+    if is_limited(request):
+        rights = request.state.rights
+    elif not is_admin(request):
+        rights = Rights(owner=f"the token {getattr(request.state, 'user', '')}", read=(b"",))
+    return CheckedClient(gateway_of(request).client, request.app.state.watches, rights)
+
+
+def is_limited(request: Request) -> bool:
+    """Return whether the user has rights for prefixes, which are in `request.state.rights`."""
+    return getattr(request.state, "role", "") == LIMITED
+
+
 def is_admin(request: Request) -> bool:
     """Return whether the user may change anything."""
     return getattr(request.state, "role", "") == "admin"
 
 
 def require_admin(request: Request) -> None:
-    """Raise Problem if the user may only read."""
+    """Raise PermissionDenied unless the user may change anything."""
     if not is_admin(request):
-        raise Problem(403, "only an admin may do this", "failed")
+        raise PermissionDenied("only an admin may do this")
 
 
 def key_of(request: Request) -> bytes:
@@ -183,7 +209,7 @@ class Problem(Exception):
         self.status, self.outcome, self.headers = status, outcome, headers or {}
 
 
-async def problem_response(_request: Request, error: Exception) -> Response:
+async def problem_response(request: Request, error: Exception) -> Response:
     """Return the response to a request whose handler raised `error` (RFC 9457)."""
     detail, outcome = str(error), "failed"
     headers: Mapping[str, str] = {}
@@ -192,6 +218,9 @@ async def problem_response(_request: Request, error: Exception) -> Response:
         headers = error.headers or {}
     elif isinstance(error, Problem):
         status, outcome, headers = error.status, error.outcome, error.headers
+    elif isinstance(error, PermissionDenied):
+        status = 403
+        request.state.refusal = detail  # the access control writes it to the journal
     elif isinstance(error, Timeout):
         status, outcome = 504, "unknown"
     elif isinstance(error, Unavailable):

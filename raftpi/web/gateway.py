@@ -11,13 +11,15 @@ browser tab.
 import asyncio
 import json
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from raftpi.access.rights import Rights
 from raftpi.chaos import Drills, DrillState
 from raftpi.client import AsyncClient
 from raftpi.client.status_changes import (
@@ -37,7 +39,7 @@ from raftpi.formats.json_documents import (
     leader_of,
 )
 from raftpi.status import NodeStatus
-from raftpi.web.live_data import LiveData
+from raftpi.web.live_data import ALL, LiveData, Prefixes
 from raftpi.web.watches import SharedWatches
 
 # Nodes publish their status up to thirty times a second. The feed reads it less often, and even
@@ -295,20 +297,30 @@ class DashboardFeed:
 
 
 class EventSubscribers:
-    """All open event streams."""
+    """All open event streams. Those of users with the same rights share their keys and locks."""
 
     def __init__(self, feed: DashboardFeed, client: AsyncClient, watches: SharedWatches) -> None:
         self._feed = feed
         self._subscribers: set[_Subscriber] = set()
         feed.publish = self.publish
-        self._live_data = LiveData(
-            client, watches, lambda event, document: self.publish(event, _json(document))
-        )
+        self._client, self._watches = client, watches
+        self._live_data: dict[Prefixes, LiveData] = {}
 
     def publish(self, event: str, data: str) -> None:
-        """Send an event to all subscribers."""
+        """Send an event of the feed to the subscribers who may see it."""
+        self._send(
+            event, data, (one for one in self._subscribers if event != "drill" or one.sees_drills)
+        )
+
+    def _publish_data(self, prefixes: Prefixes, event: str, document: Document) -> None:
+        self._send(event, _json(document), self._with(prefixes))
+
+    def _with(self, prefixes: Prefixes) -> list["_Subscriber"]:
+        return [one for one in self._subscribers if one.prefixes == prefixes]
+
+    def _send(self, event: str, data: str, subscribers: Iterable["_Subscriber"]) -> None:
         text = f"event: {event}\ndata: {data}\n\n"  # one text for all, to save memory
-        for subscriber in self._subscribers:
+        for subscriber in subscribers:
             if event == "cluster":
                 subscriber.cluster = data[1:]
             elif len(subscriber.pending) < MAX_PENDING_EVENTS:
@@ -327,16 +339,19 @@ class EventSubscribers:
         """The number of open streams."""
         return len(self._subscribers)
 
-    def add(self, permissions: str) -> "_Subscriber":
+    def add(self, permissions: str, rights: Rights | None) -> "_Subscriber":
         """Return a new subscriber, which first receives the recent events and the current state."""
-        subscriber = _Subscriber(permissions)
-        past = _json(self._feed.past())
+        subscriber = _Subscriber(permissions, rights)
+        past = _json(self._feed.past() | ({} if subscriber.sees_drills else {"drill": None}))
         subscriber.pending.append(f"retry: 1000\nevent: past\ndata: {past}\n\n")
-        for event, document in self._live_data.documents().items():
+        prefixes = subscriber.prefixes
+        if prefixes not in self._live_data:
+            publish = partial(self._publish_data, prefixes)
+            self._live_data[prefixes] = LiveData(self._client, self._watches, prefixes, publish)
+            self._live_data[prefixes].start()
+        for event, document in self._live_data[prefixes].documents().items():
             subscriber.pending.append(f"event: {event}\ndata: {_json(document)}\n\n")
         subscriber.cluster = _json(self._feed.cluster())[1:]
-        if not self._subscribers:
-            self._live_data.start()
         self._subscribers.add(subscriber)
         self._feed.has_subscribers = True
         return subscriber
@@ -345,8 +360,8 @@ class EventSubscribers:
         """Send no more events to this subscriber."""
         self._subscribers.discard(subscriber)
         self._feed.has_subscribers = bool(self._subscribers)
-        if not self._subscribers:
-            self._live_data.stop()
+        if not self._with(subscriber.prefixes):
+            self._live_data.pop(subscriber.prefixes).stop()
 
 
 class _Subscriber:
@@ -356,8 +371,11 @@ class _Subscriber:
     so that `permissions`, which depend on the user, can be put in front of it.
     """
 
-    def __init__(self, permissions: str) -> None:
+    def __init__(self, permissions: str, rights: Rights | None) -> None:
         self.permissions = permissions
+        self.prefixes = ALL if rights is None else (*rights.read, *rights.write)
+        # The result of a drill may name keys and values.
+        self.sees_drills = rights is None
         self.pending: deque[str] = deque()
         self.cluster = ""
         self.has_news = asyncio.Event()
@@ -383,19 +401,24 @@ class EventStream(Response):
 
     media_type = "text/event-stream"
 
-    def __init__(self, subscribers: EventSubscribers, permissions: str) -> None:
-        """`permissions` is JSON text, which every `cluster` event contains as `can`."""
+    def __init__(
+        self, subscribers: EventSubscribers, permissions: str, rights: Rights | None = None
+    ) -> None:
+        """`permissions` is JSON text, which every `cluster` event contains as `can`.
+
+        With `rights`, the stream has only the keys and locks that they allow, and no drills.
+        """
         super().__init__(headers=HEADERS)
         del self.headers["content-length"]
         self._subscribers = subscribers
-        self._permissions = permissions
+        self._permissions, self._rights = permissions, rights
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Send the events as they come."""
         await send(
             {"type": "http.response.start", "status": 200, "headers": self.raw_headers},
         )
-        subscriber = self._subscribers.add(self._permissions)
+        subscriber = self._subscribers.add(self._permissions, self._rights)
         disconnection = asyncio.create_task(_end_on_disconnect(receive, subscriber))
         try:
             while not subscriber.is_over:

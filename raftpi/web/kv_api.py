@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl
 from starlette.requests import Request
 from starlette.responses import Response
 
-from raftpi.client import AsyncClient, Committed
+from raftpi.client import Committed
 from raftpi.client.text_commands import (
     ListKeys,
     TextCommand,
@@ -32,8 +32,10 @@ from raftpi.coordination import (
     Transaction,
     Watch,
 )
+from raftpi.errors import LeaseLost
 from raftpi.formats.json_documents import Document, entry_document, json_text, parse_transaction
 from raftpi.formats.units import parse_duration_s
+from raftpi.web.checked_client import CheckedClient
 from raftpi.web.endpoint import (
     ANY,
     BOOLEAN,
@@ -47,6 +49,7 @@ from raftpi.web.endpoint import (
     Schema,
     body_of,
     calls_cluster,
+    client_of,
     gateway_of,
     json_object,
     key_of,
@@ -55,7 +58,6 @@ from raftpi.web.endpoint import (
     number_in_query,
     object_schema,
     read_result,
-    require_admin,
 )
 from raftpi.web.expiry import DURATION, LEASE_PARAMETER, TTL_PARAMETERS, refuse_expiry, with_expiry
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
@@ -88,7 +90,7 @@ class Precondition:
         none_match = None if self._none_match is None else self._none_match.replace("W/", "")
         return none_match is None or not _names(none_match, revision)
 
-    async def write(self, client: AsyncClient, operation: Put | Delete) -> Committed:
+    async def write(self, client: CheckedClient, operation: Put | Delete) -> Committed:
         """Write if the conditions are true. Raises Problem if they are not.
 
         The command contains the revision that the key must have. If another write was faster, the
@@ -96,6 +98,7 @@ class Precondition:
         """
         if self._match is None and self._none_match is None:
             return await client.submit(operation)
+        client.check(operation)  # or a condition that fails would hide the missing right
         named = re.fullmatch(r'"([1-9][0-9]{0,17})"', self._match or "")
         revision = int(named[1]) if named else 0
         if not self.holds(revision):
@@ -113,7 +116,8 @@ class Precondition:
         self, request: Request, operation: Put, expiry: Transaction
     ) -> Document:
         """Do the same as `write` with the time to live or lease of `expiry`. Return the outcome."""
-        client = gateway_of(request).client
+        client = client_of(request)
+        client.check(operation)
         conditions: tuple[RevisionIs, ...] = ()
         for _ in range(ATTEMPT_COUNT):
             if self._match is not None or self._none_match is not None:
@@ -135,14 +139,15 @@ class Precondition:
 
 
 async def run_command(request: Request, command: ClientCommand) -> ExtendedResult:
-    """Run a command for an admin. Raises Problem if its lease has ended."""
-    require_admin(request)
-    gateway = gateway_of(request)
-    result = await gateway.client.submit_command(command)
+    """Run a command. Raises Problem if its lease has ended."""
+    try:
+        result = await client_of(request).submit_command(command)
+    except LeaseLost:
+        result = NoLease()
     if isinstance(result, NoLease):
         raise Problem(404, NO_LEASE, "failed")
     if isinstance(result, Changed | LockRequested):
-        leader = gateway.feed.leader()
+        leader = gateway_of(request).feed.leader()
         note_write(result.revision, leader.voter_count if leader else 1)
     return result
 
@@ -176,10 +181,9 @@ async def submit(request: Request) -> Response:
     if isinstance(command, Put | CompareAndSwap):
         refuse_expiry(request, document)
     del document  # it may need many times the memory of the command
-    client = gateway_of(request).client
+    client = client_of(request)
     if isinstance(command, Get | ListKeys):
         return JsonResponse(await _read(client, command))
-    require_admin(request)
     committed = await client.submit(command)
     note_write(committed.index, committed.voter_count)
     outcome = _outcome(committed)
@@ -259,7 +263,7 @@ async def next_change(request: Request, wanted: Watch) -> tuple[KeyChange | Lock
     wait_s = parse_duration_s(request.query_params.get("wait", f"{DEFAULT_WAIT_S}s"))
     watches: SharedWatches = request.app.state.watches
     with watches.place():
-        change = watches.next_change(wanted, min(max(wait_s, MIN_WAIT_S), MAX_WAIT_S))
+        change = client_of(request).next_change(wanted, min(max(wait_s, MIN_WAIT_S), MAX_WAIT_S))
         found = await while_connected(request.receive, change)
     if found is None:
         raise Problem(503, "the client has gone, or its token is no longer valid")
@@ -278,14 +282,14 @@ async def watch(request: Request) -> Response:
     if after is None:
         after = await read_result(watches.current_revision())
     wanted = Watch(locks=False, prefix=name_in_query(request, "prefix"), exact=False, after=after)
-    return WatchStream(watches, wanted, request.app.state.downloads)
+    return WatchStream(watches, client_of(request).stream(wanted), request.app.state.downloads)
 
 
 @calls_cluster
 async def entries(request: Request) -> Response:
     """Return one page of entries."""
     prefix, after = (name_in_query(request, name) for name in ("prefix", "after"))
-    return JsonResponse(await _page(gateway_of(request).client, prefix, after))
+    return JsonResponse(await _page(client_of(request), prefix, after))
 
 
 def name_in_query(request: Request, name: str) -> bytes:
@@ -305,15 +309,14 @@ def _check_length(request: Request, what: str, name: bytes) -> None:
 
 
 async def _item(request: Request) -> Item:
-    found = await read_result(gateway_of(request).client.ask(Get(key=key_of(request))))
+    found = await read_result(client_of(request).ask(Get(key=key_of(request))))
     if not found.items:
         raise Problem(404, "there is no such key")
     return found.items[0]
 
 
 async def _write(request: Request, operation: Put | Delete) -> Response:
-    require_admin(request)
-    committed = await Precondition(request).write(gateway_of(request).client, operation)
+    committed = await Precondition(request).write(client_of(request), operation)
     note_write(committed.index, committed.voter_count)
     if isinstance(committed.result, NotWritten):
         raise Problem(404, "there is no such key", "failed")
@@ -321,7 +324,7 @@ async def _write(request: Request, operation: Put | Delete) -> Response:
     return JsonResponse(_outcome(committed), headers=headers)
 
 
-async def _read(client: AsyncClient, command: Get | ListKeys) -> Document:
+async def _read(client: CheckedClient, command: Get | ListKeys) -> Document:
     if isinstance(command, ListKeys):
         page = await _page(client, command.prefix, command.after)
         return page | json_text("prefix", command.prefix)
@@ -331,7 +334,7 @@ async def _read(client: AsyncClient, command: Get | ListKeys) -> Document:
     return _document(found.items[0])
 
 
-async def _page(client: AsyncClient, prefix: bytes, after: bytes) -> Document:
+async def _page(client: CheckedClient, prefix: bytes, after: bytes) -> Document:
     page = await read_result(client.ask(List(prefix=prefix, after=after, limit=PAGE_SIZE)))
     return {"items": [_document(item) for item in page.items], "more": page.more}
 
@@ -413,6 +416,7 @@ ENDPOINTS = (
         method="POST",
         path="/client/submit",
         handler=submit,
+        allows_limited=True,
         summary="Run a command, as text (SET key value, GET key, DEL key, CAS key old new, LIST "
         "prefix) or as a JSON object",
         body={
@@ -425,6 +429,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/client/read/{key}",
         handler=read,
+        allows_limited=True,
         summary="The value and revision of a key, as JSON",
         response=_ENTRY,
         errors=(400, 404),
@@ -432,6 +437,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/kv",
         handler=entries,
+        allows_limited=True,
         summary="Up to 1000 entries whose keys begin with `prefix`, starting after the key `after`",
         parameters=tuple(
             {"in": "query", "name": name, "schema": {"$ref": "#/components/schemas/Prefix"}}
@@ -443,6 +449,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/kv/{key}",
         handler=get,
+        allows_limited=True,
         summary="The value of a key, byte for byte; with `after`, as soon as it changes",
         parameters=WAITING,
         response={},
@@ -454,6 +461,7 @@ ENDPOINTS = (
         method="PUT",
         path="/v1/kv/{key}",
         handler=put,
+        allows_limited=True,
         summary="Set the value of a key to the body of the request",
         parameters=(*_CONDITIONS, *TTL_PARAMETERS, LEASE_PARAMETER),
         body={},
@@ -465,6 +473,7 @@ ENDPOINTS = (
         method="DELETE",
         path="/v1/kv/{key}",
         handler=delete,
+        allows_limited=True,
         summary="Delete a key",
         parameters=_CONDITIONS,
         response=_COMMITTED,
@@ -473,6 +482,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/v1/watch",
         handler=watch,
+        allows_limited=True,
         summary="The changes of all keys that begin with `prefix`, as server-sent events",
         parameters=(
             PREFIX,

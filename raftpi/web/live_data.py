@@ -10,6 +10,7 @@ import codecs
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from itertools import count
+from os.path import commonprefix
 
 from raftpi.client import AsyncClient
 from raftpi.client.watch_calls import WatchEvent
@@ -28,6 +29,9 @@ LOCKS_S = 1.0
 # The pause after the cluster did not answer.
 RETRY_S = 1.0
 
+# The prefixes of the keys and locks that a user may see.
+Prefixes = tuple[bytes, ...]
+ALL: Prefixes = (b"",)
 Cells = Mapping[str, object]
 
 
@@ -82,9 +86,13 @@ class LiveData:
         self,
         client: AsyncClient,
         watches: SharedWatches,
+        prefixes: Prefixes,
         publish: Callable[[str, Document], None],
     ) -> None:
-        """`publish(event, document)` is called after each change."""
+        """Show the names with one of `prefixes`; call `publish(event, document)` on changes."""
+        self._prefixes = prefixes
+        # One watch and one list of locks serve all prefixes.
+        self._common = commonprefix(prefixes) or b""  # noqa: RUF071  # keys are no paths
         self._client = client
         self._watches = watches
         self._publish = publish
@@ -124,28 +132,32 @@ class LiveData:
     async def _follow_keys(self) -> None:
         """Read the first keys, and follow all until the history of their changes is gone."""
         after = await self._watches.current_revision()
-        page = await self._client.ask(List(prefix=b"", after=b"", limit=ROW_COUNT))
-        rows = {item.key: _key_cells(item.key, item.value, item.revision) for item in page.items}
-        self._replace_table("keys", rows, has_more=page.more)
+        rows: dict[bytes, Cells] = {}
+        has_more = False
+        for prefix in self._prefixes:
+            page = await self._client.ask(List(prefix=prefix, after=b"", limit=ROW_COUNT))
+            rows |= {one.key: _key_cells(one.key, one.value, one.revision) for one in page.items}
+            has_more |= page.more
+        self._replace_table("keys", rows, has_more=has_more)
         is_stale = False
         while True:
-            wanted = Watch(locks=False, prefix=b"", exact=False, after=after)
+            wanted = Watch(locks=False, prefix=self._common, exact=False, after=after)
             changes = await self._watches.next_changes(wanted, is_stale=is_stale)
             if any(event.is_reset for event in changes.events):
                 return
-            changed = _last_changes(changes.events)
+            changed = _last_changes(changes.events, self._prefixes)
             self._update_table("keys", changed)
             after, is_stale = changes.revision, changes.is_stale
             await asyncio.sleep(PAUSE_S + min(len(changed), ROW_COUNT) * ROW_PAUSE_S)
 
     async def _follow_locks(self) -> None:
         """Read all locks again and again: a watch does not report how many wait for them."""
-        before = {lock.name: lock for lock in await self._client.locks()}
+        before = await self._locks()
         rows = {name: _lock_cells(lock) for name, lock in before.items()}
         self._replace_table("locks", rows, has_more=False)
         while True:
             await asyncio.sleep(LOCKS_S)
-            locks = {lock.name: lock for lock in await self._client.locks()}
+            locks = await self._locks()
             changes: dict[bytes, Cells | None] = dict.fromkeys(before.keys() - locks.keys())
             changes |= {
                 name: _lock_cells(lock) for name, lock in locks.items() if before.get(name) != lock
@@ -153,8 +165,12 @@ class LiveData:
             self._update_table("locks", changes)
             before = locks
 
+    async def _locks(self) -> dict[bytes, LockState]:
+        found = await self._client.locks(self._common)
+        return {lock.name: lock for lock in found if lock.name.startswith(self._prefixes)}
 
-def _last_changes(events: Iterable[WatchEvent]) -> dict[bytes, Cells | None]:
+
+def _last_changes(events: Iterable[WatchEvent], prefixes: Prefixes) -> dict[bytes, Cells | None]:
     """Return the new cells of each key that has changed, the last ones at the end."""
     last: dict[bytes, KeyChange] = {}
     for event in events:
@@ -164,6 +180,7 @@ def _last_changes(events: Iterable[WatchEvent]) -> dict[bytes, Cells | None]:
     return {
         key: None if one.value is None else _key_cells(key, one.value, one.revision)
         for key, one in last.items()
+        if key.startswith(prefixes)
     }
 
 

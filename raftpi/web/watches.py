@@ -268,11 +268,13 @@ class WatchStream(Response):
 
     media_type = "text/event-stream"
 
-    def __init__(self, watches: SharedWatches, wanted: Watch, budget: ByteBudget) -> None:
-        """`budget` limits the memory for large events that are being sent."""
+    def __init__(
+        self, watches: SharedWatches, events: AsyncIterator[bytes], budget: ByteBudget
+    ) -> None:
+        """`events` are from `watches.stream`. `budget` limits the memory for large ones."""
         super().__init__(headers={"Cache-Control": "no-store", "X-Accel-Buffering": "no"})
         del self.headers["content-length"]
-        self._watches, self._wanted, self._budget = watches, wanted, budget
+        self._watches, self._events, self._budget = watches, events, budget
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Send the events as they come. Raises Unavailable if there are too many streams."""
@@ -282,7 +284,7 @@ class WatchStream(Response):
             await send({"type": "http.response.body", "body": b""})
 
     async def _send_events(self, send: Send) -> None:
-        async for text in self._watches.stream(self._wanted):
+        async for text in self._events:
             try:
                 taken_bytes = await self._budget.take(len(text), WAIT_S)
             except TimeoutError:  # the client connects again, and gets this event then

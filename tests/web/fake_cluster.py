@@ -29,9 +29,11 @@ from raftpi.coordination import (
     FEATURE_LEVEL,
     Changed,
     ClientCommand,
+    DescribeLease,
     ExpireLeases,
     ExtendedResult,
     LeaderCommand,
+    LeaseState,
     LockState,
     RaiseLevel,
     StateRead,
@@ -143,6 +145,10 @@ class FakeClient:
         if not self.machine.is_renewable(lease):
             raise LeaseLost("the lease has ended")
         self.renewed.append(lease)
+
+    async def describe_lease(self, lease: int) -> LeaseState | None:
+        self._fail()
+        return self.machine.describe_lease(DescribeLease(lease=lease, with_names=True))
 
     async def locks(self, prefix: bytes = b"") -> list[LockState]:
         self._fail()

@@ -8,7 +8,7 @@ import pytest
 from starlette.types import Message, Receive, Scope, Send
 
 from raftpi.errors import ConfigurationError, KeyProblem
-from raftpi.web import access_control
+from raftpi.web import access_control, token_guard
 from raftpi.web.access_control import AccessControl
 from raftpi.web.tokens import add_token, remove_token
 from tests.web.asgi import ask, scope_of
@@ -345,14 +345,14 @@ def test_the_number_of_event_streams_is_limited(monkeypatch: pytest.MonkeyPatch)
 def test_a_waiting_request_ends_when_its_token_is_revoked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, path: str, body: list[bytes]
 ) -> None:
-    monkeypatch.setattr(access_control, "TOKEN_S", 0.01)
+    monkeypatch.setattr(token_guard, "TOKEN_S", 0.01)
     tokens = tmp_path / "tokens.toml"
     secret = add_token(tokens, "anna", "read")
     received: list[str] = []
 
     async def listen(scope: Scope, receive: Receive, send: Send) -> None:
         remove_token(tokens, "anna")
-        received.extend([(await receive())["type"] for _ in range(len(body) + 1)])
+        received.extend([(await receive())["type"] for _ in range(2)])
         await send({"type": "http.response.start", "status": 200, "headers": []})
         await send({"type": "http.response.body", "body": b""})
 
@@ -360,7 +360,7 @@ def test_a_waiting_request_ends_when_its_token_is_revoked(
     headers = HERE | {"authorization": f"Bearer {secret}"}
     if body:
         headers["content-length"] = str(len(body[0]))
-    assert ask(access_control_, path=path, headers=headers, body=body).status == 200
+    assert ask(access_control_, path=path, headers=headers, body=body).status == 401
     assert received[-1] == "http.disconnect"
 
 

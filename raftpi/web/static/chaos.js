@@ -146,6 +146,7 @@ customElements.define('raft-drills', class extends PageElement {
   view() {
     const { cluster, drill } = state;
     if (!cluster) return '';
+    if (cluster.can.prefixes) return html`<p class="notice">${obstacle(state)}</p>`;
     if (!this.isLoaded) this.loadCatalogue();
     if (!drill) this.hiddenId = 0; // a restarted gateway numbers its drills from 1 again
     const now = currentTerm(cluster);

@@ -44,6 +44,13 @@ async function run(command, path = '/client/submit') {
 const EXAMPLES = ['SET mode eco', 'GET mode', 'CAS mode eco boost', 'DEL mode', 'LIST'];
 const KEPT_COMMANDS = 20;
 
+/** Say what a token with rights for prefixes may do. */
+function describeRights(prefixes) {
+  const names = (right) => prefixes[right].map((prefix) => (prefix ? `“${prefix}…”` : 'all keys')).join(', ');
+  const parts = ['write', 'read'].filter((right) => prefixes[right].length).map((right) => `${right} ${names(right)}`);
+  return `Your token may ${parts.join(' and ') || 'see only the status'}.`;
+}
+
 customElements.define('raft-console', class extends PageElement {
   commands = [];
   previous = Promise.resolve();
@@ -70,17 +77,18 @@ customElements.define('raft-console', class extends PageElement {
   }
 
   view() {
-    const mayWrite = state.cluster?.can.write;
-    const isDisabled = state.isDisconnected || !mayWrite;
-    return html`<p class="notice">${mayWrite === false ? 'Only an admin may write.' : ''}</p>
+    const { write: mayWrite, prefixes } = state.cluster?.can ?? {};
+    const isDisabled = state.isDisconnected || !(mayWrite || prefixes);
+    const notice = mayWrite === false ? 'Only an admin may write.' : '';
+    return html`<p class="notice">${prefixes ? describeRights(prefixes) : notice}</p>
       <form class="command" @submit=${this.submit}>
         <input aria-label="Command" placeholder="SET key value" autocomplete="off" ?disabled=${isDisabled} aria-describedby="help-command">
         <button ?disabled=${isDisabled}>Run</button>
       </form>
       ${help('command', 'SET key value, GET key, CAS key old new, DEL key, LIST prefix. Put quotes around a key that contains spaces. Committed: a majority has stored it on disk. Failed: nothing was changed. Unknown: no answer came, so the command may or may not have been run.')}
-      <p class="row">${EXAMPLES.map((example) => html`
+      <p class="row">${(prefixes ? [] : EXAMPLES).map((example) => html`
         <button ?disabled=${isDisabled} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
-      ${help('example', 'Click on a command to run it.')}
+      ${prefixes ? '' : help('example', 'Click on a command to run it.')}
       <ol class="answers" aria-live="polite" aria-label="Answers">${this.commands.map((entry) => html`<li data-outcome=${entry.outcome}><code>${entry.title}</code> ${this.nextButton(entry)}<br>${describeOutcome(entry)}</li>`)}</ol>`;
   }
 });
@@ -136,6 +144,7 @@ customElements.define('raft-sensor', class extends PageElement {
   }
 
   view() {
+    if (state.cluster?.can.prefixes) return '';
     const last = this.readings.at(-1);
     const countOf = (outcome) => `${this.readings.filter((reading) => reading.outcome === outcome).length} ${outcome}`;
     return html`<p class="row"><button aria-pressed=${!!this.timer} aria-describedby="help-sensor" @click=${this.toggle}

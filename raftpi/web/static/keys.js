@@ -9,6 +9,9 @@ function change({ changedAt, isDeleted, isNew }) {
   return (isDeleted && 'deleted') || (isNew ? 'new' : 'changed');
 }
 
+/** The words for a table that has only what the user's token may read. */
+const withinRights = () => (state.cluster?.can.prefixes ? ' that your token may read' : '');
+
 /** A table of `state`. It is drawn only if a row has changed, or if a mark has to go. */
 class TableElement extends PageElement {
   draw() {
@@ -37,7 +40,7 @@ customElements.define('raft-keys', class extends TableElement {
   view() {
     const { rows, more } = this.drawnTable;
     return html`${rows.size ? this.tableView('All keys', ['Key', 'Value', 'Revision'], ({ value, revision }) => [value, revision])
-      : html`<p>There are no keys yet.</p>`}
+      : html`<p>There are no keys${withinRights() || ' yet'}.</p>`}
       ${more ? html`<small>Not all keys are here, only ${formatCount(rows.size)}. Each one that changes appears. LIST shows the others.</small>` : ''}
       ${help('keys', 'The keys with the beginning of their values. A row is marked for a moment when it is new, changed or deleted.')}`;
   }
@@ -48,7 +51,7 @@ customElements.define('raft-locks', class extends TableElement {
 
   view() {
     return html`${this.drawnTable.rows.size ? this.tableView('All locks', ['Lock', 'Held by', 'Waiting'], ({ holder, waiting }) => [holder || 'no name', waiting])
-      : html`<p>Nobody holds a lock.</p>`}
+      : html`<p>Nobody holds a lock${withinRights()}.</p>`}
       ${help('locks', 'Only one program at a time can hold a lock, such as the one that switches the heater. The others wait for it.')}`;
   }
 });

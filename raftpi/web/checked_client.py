@@ -1,0 +1,79 @@
+"""The only way from a request to keys, locks and leases: it checks the rights of the user.
+
+The gateway's own client may do everything. So each message is checked here, just as it is sent.
+"""
+
+from collections.abc import AsyncIterator
+
+from raftpi.access.rights import Message, Rights, lease_of
+from raftpi.client import AsyncClient, Committed
+from raftpi.command import Listing, Operation, Query
+from raftpi.coordination import ClientCommand, ExtendedResult, KeyChange, LockState, Watch
+from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, Unavailable
+from raftpi.web.watches import SharedWatches
+
+
+class CheckedClient:
+    """Calls of `AsyncClient` and `SharedWatches` that may raise PermissionDenied."""
+
+    def __init__(self, client: AsyncClient, watches: SharedWatches, rights: Rights | None) -> None:
+        """`rights` is None for an admin."""
+        self._client, self._watches, self._rights = client, watches, rights
+
+    def check(self, message: Message) -> None:
+        """Raise PermissionDenied unless all names in the message are allowed."""
+        if self._rights is not None:
+            self._rights.check(message)
+
+    async def ask(self, query: Query) -> Listing:
+        self.check(query)
+        return await self._client.ask(query)
+
+    async def locks(self, prefix: bytes) -> list[LockState]:
+        if self._rights is not None:
+            self._rights.check_read(prefix)
+        return await self._client.locks(prefix)
+
+    async def next_change(
+        self, wanted: Watch, wait_s: float
+    ) -> tuple[KeyChange | LockState | None, int]:
+        self.check(wanted)
+        return await self._watches.next_change(wanted, wait_s)
+
+    def stream(self, wanted: Watch) -> AsyncIterator[bytes]:
+        self.check(wanted)
+        return self._watches.stream(wanted)
+
+    async def submit(self, operation: Operation) -> Committed:
+        self.check(operation)
+        return await self._client.submit(operation)
+
+    async def submit_command(self, command: ClientCommand) -> ExtendedResult:
+        """Run a command. May raise LeaseLost instead of returning NoLease."""
+        self.check(command)
+        if lease := lease_of(command):
+            await self._check_lease(lease)
+        return await self._client.submit_command(command)
+
+    async def renew(self, lease: int) -> None:
+        await self._check_lease(lease)
+        await self._client.renew(lease)
+
+    async def _check_lease(self, lease: int) -> None:
+        """Raise PermissionDenied unless all keys and locks of the lease may be written."""
+        rights = self._rights
+        if rights is None or b"" in rights.write:
+            return
+        if not rights.write:
+            raise PermissionDenied(f"{rights.owner} has no right to write")
+        try:
+            state = await self._client.describe_lease(lease)
+        except Timeout as error:  # nothing was changed
+            raise Unavailable(str(error)) from error
+        except Refused as error:
+            text = f"{rights.owner} may not use the lease {lease}, whose keys are unknown: {error}"
+            raise PermissionDenied(text) from error
+        if state is None:
+            # Not passed on: by then, another user's lease may have this id.
+            raise LeaseLost("there is no such lease, or it has ended")
+        rights.check_lease(lease, (*state.keys, *state.locks))
