@@ -6,9 +6,16 @@ The gateway's own client may do everything. So each message is checked here, jus
 from collections.abc import AsyncIterator
 
 from raftpi.access.rights import Message, Rights, lease_of
-from raftpi.client import AsyncClient, Committed
+from raftpi.client import AsyncClient, Committed, TimeToLive
 from raftpi.command import Listing, Operation, Query
-from raftpi.coordination import ClientCommand, ExtendedResult, KeyChange, LockState, Watch
+from raftpi.coordination import (
+    ClientCommand,
+    DescribeLease,
+    ExtendedResult,
+    KeyChange,
+    LockState,
+    Watch,
+)
 from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, Unavailable
 from raftpi.web.watches import SharedWatches
 
@@ -28,6 +35,10 @@ class CheckedClient:
     async def ask(self, query: Query) -> Listing:
         self.check(query)
         return await self._client.ask(query)
+
+    async def ttl(self, key: bytes) -> TimeToLive | None:
+        self.check(DescribeLease(key=key))
+        return await self._client.ttl(key)
 
     async def locks(self, prefix: bytes) -> list[LockState]:
         if self._rights is not None:

@@ -212,6 +212,16 @@ async def read(request: Request) -> Response:
     return JsonResponse(_document(await _item(request)))
 
 
+@calls_cluster
+async def ttl(request: Request) -> Response:
+    """Return the time to live of a key, and what is left of it."""
+    key = key_of(request)
+    found = await read_result(client_of(request).ttl(key))
+    if found is None:
+        raise Problem(404, "there is no such key")
+    return JsonResponse({**json_text("key", key), "ttl_s": found.ttl_s, "left_s": found.left_s})
+
+
 async def get(request: Request) -> Response:
     """Return a key's value, byte for byte. With `after` in the query, wait until it changes."""
     after = number_in_query(request, "after")
@@ -478,6 +488,19 @@ ENDPOINTS = (
         parameters=_CONDITIONS,
         response=_COMMITTED,
         errors=(400, 404, 412, 504),
+    ),
+    ApiOperation(
+        path="/v1/ttl/{key}",
+        handler=ttl,
+        allows_limited=True,
+        summary="The time to live of a key and what is left of it; null if the key does not expire",
+        response=object_schema(
+            {"key_base64": TEXT},
+            key=nullable(TEXT),
+            ttl_s=nullable(NUMBER),
+            left_s=nullable(NUMBER),
+        ),
+        errors=(400, 404),
     ),
     ApiOperation(
         path="/v1/watch",

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import cast
 
 from raftpi.chaos import CATALOGUE, DrillPlan, Drills, DrillState
-from raftpi.client import AsyncClient, Committed, watch_calls
+from raftpi.client import AsyncClient, Committed, TimeToLive, watch_calls
 from raftpi.client.watch_calls import WatchEvent, WatchState
 from raftpi.command import (
     Listing,
@@ -145,6 +145,14 @@ class FakeClient:
         if not self.machine.is_renewable(lease):
             raise LeaseLost("the lease has ended")
         self.renewed.append(lease)
+
+    async def ttl(self, key: bytes) -> TimeToLive | None:
+        """Answer as if a quarter of the time to live were left."""
+        self._fail()
+        state = self.machine.describe_lease(DescribeLease(key=key))
+        if state is None or not state.id:
+            return state and TimeToLive(ttl_s=None, left_s=None)
+        return TimeToLive(ttl_s=state.ttl_s, left_s=state.ttl_s / 4)
 
     async def describe_lease(self, lease: int) -> LeaseState | None:
         self._fail()

@@ -220,3 +220,12 @@ def test_a_body_that_may_be_misread_is_refused(http: TestClient, body: bytes, de
     refused = http.post("/v1/transaction", content=body)
     assert (refused.status_code, refused.json()["outcome"]) == (400, "failed")
     assert detail in refused.json()["detail"]
+
+
+def test_the_time_to_live_of_expiring_lasting_and_missing_keys(http: TestClient) -> None:
+    http.put("/v1/kv/room/a?ttl=60s", content=b"1")
+    assert http.get("/v1/ttl/room/a").json() == {"key": "room/a", "ttl_s": 60, "left_s": 15}
+    http.put("/v1/kv/room/a", content=b"1")
+    assert http.get("/v1/ttl/room/a").json() == {"key": "room/a", "ttl_s": None, "left_s": None}
+    assert http.get("/v1/ttl/room").status_code == 404
+    assert http.get("/v1/ttl/").status_code == 400

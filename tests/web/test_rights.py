@@ -77,6 +77,11 @@ ROUTES = {
         (f"/v1/kv/attic/b?lease={MIXED_LEASE}", 2, WRITE_ALL),
     ],
     "DELETE /v1/kv/{key:path}": [("/v1/kv/attic/a", None, WRITE)],
+    "GET /v1/ttl/{key:path}": [
+        ("/v1/ttl/attic/a", None, READ),
+        ("/v1/ttl/attic/m", None, READ),  # its lease also has names below safe/
+        ("/v1/ttl/safe/pin", None, READ_ALL),
+    ],
     "GET /v1/watch": [
         ("/v1/watch?prefix=attic/&after=0", None, READ),
         ("/v1/watch?prefix=attic", None, READ_ALL),
