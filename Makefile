@@ -90,7 +90,7 @@ soak: browser-environment playground ## Run the tests that take hours
 greenhouse: test-environment ## Test the example of a greenhouse while boards are killed (five minutes)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/cluster/test_greenhouse.py
 
-service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (25 minutes)
+service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (30 minutes)
 	@sh scripts/bench_packages.sh $(board_packages) dnsmasq-base
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_previous_release.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py || $(none_is_fine)
@@ -99,9 +99,8 @@ service: test-environment ansible-environment wheel ## (root) Do every task of a
 mutants: test-environment ## Run mutation tests
 	@$(run) tests.mutants
 
-bench: bench-environment ## Compare the speed with etcd and PySyncObj (an hour; slow disks need root)
+bench: bench-environment ## Compare the speed with etcd, and update the manual (an hour; slow disks need root)
 	@$(run) bench.compare $(BENCH_ARGS)
-	@$(run) bench.plots
 	@$(run) bench.report
 
 bench-quick: bench-environment ## Measure the two most important results (a minute)
@@ -129,7 +128,6 @@ clean: ## Delete everything that the other targets created, also .venv
 	@find raftpi tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
 bench-environment: test-environment
-	@$(VENV)/bin/python -m pip install -q --disable-pip-version-check -e '.[bench]'
 	@sh scripts/bench_peers.sh '$(VENV)/bin/python'
 
 demo-environment:

@@ -1,9 +1,10 @@
 """Compare raftpi with other systems on this machine, by medians and ratios.
 
-    python -m bench.compare [--rounds 3] [--seconds 3] [--idle-seconds 600] [WORK ...]
+    python -m bench.compare [--rounds 3] [--seconds 3] [--idle-seconds 600] [--page] [WORK ...]
 
-Without WORK, this runs all workloads, which takes more than an hour. Slow disks and processors need
-root, and are skipped without it. The results are written to bench/results/latest.json.
+Without WORK, this runs all workloads, which takes more than an hour. `--page` runs only what
+docs/PERFORMANCE.md shows, with raftpi and etcd. Slow disks and processors need root, and are
+skipped without it. The results are written to bench/results/VERSION.json.
 """
 
 import argparse
@@ -14,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from bench import growth, results, slow_machines
+from bench import growth, report, results, slow_machines
 from bench.check_perf import check_perf
 from bench.peers.etcd import Etcd
 from bench.peers.floor import Floor
@@ -151,11 +152,14 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3.0)
     parser.add_argument("--idle-seconds", type=float, default=600.0)
+    parser.add_argument("--page", action="store_true")
     parser.add_argument("works", nargs="*", metavar="WORK")
     options = parser.parse_args()
     every = [work.name for work in WORKLOADS]
     every += [*ON_MACHINES, *NODES, CHECK_PERF, IDLE, GROWTH]
-    names = options.works or every
+    names = options.works or (list(report.ROWS) if options.page else every)
+    if options.page:
+        del MAKES["pysyncobj"], MAKES["floor"]
     unknown = sorted(set(names) - set(every))
     if unknown:
         parser.error(f"unknown workload: {', '.join(unknown)}; choose from {', '.join(every)}")

@@ -1,10 +1,14 @@
-"""Read and write bench/results/latest.json, and create the table for the documentation."""
+"""Read and write the results of a version, bench/results/VERSION.json, and print all of them.
+
+python -m bench.results [VERSION]
+"""
 
 import json
 import os
 import platform
 import statistics
 import subprocess
+import sys
 from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
@@ -18,7 +22,9 @@ from bench.peers.peer import DIRECTORY, etcd_program
 from raftpi import __version__
 
 PEERS = ("raftpi", "etcd", "pysyncobj", "floor")
-LATEST = Path(__file__).parent / "results" / "latest.json"
+# One file for each version, so that the figures of two versions never stand side by side.
+FOLDER = Path(__file__).parent / "results"
+CURRENT = FOLDER / f"{__version__}.json"
 
 Row = dict[str, Any]
 
@@ -39,7 +45,7 @@ def row(work: str, unit: str, rounds: dict[str, list[float]]) -> Row:
     return found
 
 
-def write(rows: Sequence[Row], path: Path = LATEST) -> None:
+def write(rows: Sequence[Row], path: Path = CURRENT) -> None:
     """Write rows to the file, and replace existing rows with the same names."""
     path.parent.mkdir(exist_ok=True)
     known: dict[str, Row] = {}
@@ -50,7 +56,7 @@ def write(rows: Sequence[Row], path: Path = LATEST) -> None:
     path.write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n")
 
 
-def read(path: Path = LATEST) -> list[Row]:
+def read(path: Path = CURRENT) -> list[Row]:
     """Return all rows of the file."""
     rows: list[Row] = json.loads(path.read_text())["rows"]
     return rows
@@ -106,3 +112,7 @@ def _versions() -> dict[str, str]:
         "libzmq": zmq.zmq_version(),
         "msgpack": ".".join(map(str, msgpack.version)),
     }
+
+
+if __name__ == "__main__":
+    print("\n".join(table(read(FOLDER / f"{sys.argv[1]}.json" if sys.argv[1:] else CURRENT))))

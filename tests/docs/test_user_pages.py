@@ -1,6 +1,5 @@
 """The pages for users: every command, path, setting and link in them exists."""
 
-import json
 import re
 import shlex
 from collections.abc import Iterator
@@ -217,17 +216,3 @@ def test_the_columns_and_fields_of_the_status_are_all_explained() -> None:
     )  # fmt: skip
     fields = status_document(status, highest_index=0, leader=None)
     assert [name for name in fields if f"`{name}`" not in OPERATIONS] == []
-
-
-def test_the_figures_of_the_readme_are_measured() -> None:
-    results = json.loads((ROOT / "bench/results/latest.json").read_text(encoding="utf-8"))
-    measured = {row["work"]: (row["raftpi"], row["etcd"]) for row in results["rows"]}
-    works = (
-        "puts_1280B_500c",
-        "reads_256B_500c",
-        "sigkill_to_next_write",
-        "resident_after_overwrites",
-    )
-    rows = re.findall(r"^\| .* \| ([\d,.]+)[ \w]* \| ([\d,.]+)[ \w]* \|$", PAGES["README.md"], re.M)
-    shown = [tuple(float(cell.replace(",", "")) for cell in row) for row in rows]
-    assert shown == [pytest.approx(measured[work], rel=0.01) for work in works]
