@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client import lease_calls, lock_holder, watch_calls
 from raftpi.client.arguments import ttl_in_us, wait_in_us
+from raftpi.client.awaitable_block import AwaitableBlock
 from raftpi.client.debugging import in_brackets, shown_name
 from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lease_rules import LeaseTrust
@@ -593,8 +594,11 @@ class AsyncElection(ElectionView):
         wait_s: float | None = None,
         *,
         on_lost: Callable[[LockLost], object] | None = None,
-    ) -> Coroutine[Any, Any, AsyncLock]:
-        """See `Election.stand`. `resign` ends it also if no task has begun to run it."""
+    ) -> AwaitableBlock[AsyncLock]:
+        """See `Election.stand`. Await it, make a task of it, or use it in `async with`.
+
+        `resign` ends it also if no task has begun to run it.
+        """
         client, pool = self._client, self._pool
         creators, resigned_count = pool.workers(), self._resigned_count
 
@@ -606,7 +610,7 @@ class AsyncElection(ElectionView):
             await lock._acquire(creators, enters=False)
             return lock
 
-        return stand()
+        return AwaitableBlock(stand())
 
     async def resign(self) -> None:
         """See `Election.resign`."""

@@ -87,7 +87,7 @@ def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]
         "required": [one.name for one in parameters if one.default is one.empty],
     }
     returned = typing.get_origin(inspect.signature(function).return_annotation)
-    if inspect.iscoroutinefunction(function) or returned is Coroutine:
+    if inspect.iscoroutinefunction(function) or Coroutine in getattr(returned, "__mro__", ()):
         described["is a coroutine"] = True
     called = function.__init__ if isinstance(function, type) else function
     # Names that a module imports for type checkers only are missing among its own.
