@@ -9,13 +9,13 @@ Messages show decoded values with `reprlib`: `repr` raises RecursionError for a 
 
 import reprlib
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import msgpack
 
 from raftpi.errors import ProtocolError
-from raftpi.text import WithKey
+from raftpi.text import Text, WithKey, set_field, to_bytes, whole_number
 
 # `raftpi recover` and `raftpi restore` make a new cluster that continues an earlier one. Its log,
 # and so its revisions and the tokens of locks, begin in a later step of this size. So
@@ -39,7 +39,7 @@ class Stamp(NamedTuple):
     began_index: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, init=False)
 class Put:
     """Set `key` to `value`.
 
@@ -48,18 +48,32 @@ class Put:
 
     key: bytes
     value: bytes
-    revision: int | None = None
+    revision: int | None = field(default=None, kw_only=True)
+
+    def __init__(self, key: Text, value: Text, *, revision: int | None = None) -> None:
+        # Nodes decode many of these, so bytes do not pay for a call.
+        set_field(self, "key", key if type(key) is bytes else to_bytes(key, "key"))
+        set_field(self, "value", value if type(value) is bytes else to_bytes(value, "value"))
+        set_field(
+            self, "revision", None if revision is None else whole_number(revision, "revision")
+        )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, init=False)
 class Delete:
     """Remove `key`. With `revision`, only if the key has that revision."""
 
     key: bytes
-    revision: int | None = None
+    revision: int | None = field(default=None, kw_only=True)
+
+    def __init__(self, key: Text, *, revision: int | None = None) -> None:
+        set_field(self, "key", to_bytes(key, "key"))
+        set_field(
+            self, "revision", None if revision is None else whole_number(revision, "revision")
+        )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, init=False)
 class CompareAndSwap:
     """Set `key` to `value` if its current value is `expected`.
 
@@ -69,6 +83,11 @@ class CompareAndSwap:
     key: bytes
     expected: bytes | None
     value: bytes
+
+    def __init__(self, key: Text, expected: Text | None, value: Text) -> None:
+        set_field(self, "key", to_bytes(key, "key"))
+        set_field(self, "expected", None if expected is None else to_bytes(expected, "old value"))
+        set_field(self, "value", to_bytes(value, "new value"))
 
 
 Operation = Put | Delete | CompareAndSwap

@@ -16,7 +16,7 @@ import msgpack
 
 from raftpi.command import Delete, Put, Stamp
 from raftpi.errors import ProtocolError
-from raftpi.text import WithKey, WithLockName, WithValue
+from raftpi.text import Text, WithKey, WithLockName, WithValue, set_field, to_bytes, whole_number
 
 # The level of a cluster without these commands, and the one that they need.
 FIRST_LEVEL = 1
@@ -33,28 +33,40 @@ TRANSACTION_COUNT = 1_000
 # --- conditions -----------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, init=False)
 class ValueIs:
     """`key` has this value. None means that it does not exist."""
 
     key: bytes
     value: bytes | None
 
+    def __init__(self, key: Text, value: Text | None) -> None:
+        set_field(self, "key", to_bytes(key, "key"))
+        set_field(self, "value", None if value is None else to_bytes(value, "value"))
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@dataclass(frozen=True, slots=True, init=False)
 class RevisionIs:
     """`key` has this revision. 0 means that it does not exist."""
 
     key: bytes
     revision: int
 
+    def __init__(self, key: Text, revision: int) -> None:
+        set_field(self, "key", to_bytes(key, "key"))
+        set_field(self, "revision", whole_number(revision, "revision"))
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@dataclass(frozen=True, slots=True, init=False)
 class LockIsHeld:
     """The lock `name` is held with this token."""
 
     name: bytes
     token: int
+
+    def __init__(self, name: Text, token: int) -> None:
+        set_field(self, "name", to_bytes(name, "name"))
+        set_field(self, "token", whole_number(token, "token"))
 
 
 TransactionCondition = ValueIs | RevisionIs | LockIsHeld
@@ -63,7 +75,7 @@ TransactionCondition = ValueIs | RevisionIs | LockIsHeld
 # --- commands -------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, init=False)
 class DeletePrefix:
     """Remove all keys that begin with `prefix`.
 
@@ -71,6 +83,9 @@ class DeletePrefix:
     """
 
     prefix: bytes
+
+    def __init__(self, prefix: Text) -> None:
+        set_field(self, "prefix", to_bytes(prefix, "prefix"))
 
 
 # `Put` and `Delete` without a revision of their own: conditions do that here.

@@ -10,9 +10,23 @@ Text = str | bytes
 # `str`, or `str | None` where a key may be deleted.
 ValueText = TypeVar("ValueText", bound=str | None)
 
+# Programs make operations and conditions with `str` or `bytes`, but their fields are `bytes`. So
+# they have constructors of their own, which raise UsageError for other types. A frozen class can
+# only set its fields with this function.
+set_field = object.__setattr__
+
+
+def whole_number(number: int, what: str) -> int:
+    """Return the argument `what`. Raises UsageError if it is no `int`."""
+    if isinstance(number, int) and not isinstance(number, bool):
+        return number
+    raise UsageError(f"the {what} must be a whole number, not {type(number).__name__}")
+
 
 def to_bytes(value: Text, what: str) -> bytes:
     """Return a text as UTF-8, and bytes unchanged. Raises UsageError for other types."""
+    if type(value) is bytes:
+        return value
     if isinstance(value, str):
         try:
             return value.encode()

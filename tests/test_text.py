@@ -6,9 +6,21 @@ from decimal import Decimal
 
 import pytest
 
-from raftpi.client import AsyncClient, Entry, KeyChange, Leader, LockState
-from raftpi.command import Item
-from raftpi.errors import DecodeError, RaftpiError
+from raftpi.client import (
+    AsyncClient,
+    Delete,
+    DeletePrefix,
+    Entry,
+    KeyChange,
+    Leader,
+    LockIsHeld,
+    LockState,
+    Put,
+    RevisionIs,
+    ValueIs,
+)
+from raftpi.command import CompareAndSwap, Item
+from raftpi.errors import DecodeError, RaftpiError, UsageError
 
 KEY = "küche".encode()
 # What has a value, and how an error names it.
@@ -70,3 +82,43 @@ def test_the_name_of_a_lock_is_read_as_text() -> None:
     assert AsyncClient("127.0.0.1:1").lock(KEY).name_text == "küche"
     with pytest.raises(DecodeError, match=r"^the name of the lock b'\\xff' is not UTF-8"):
         _ = LockState(name=b"\xff", revision=7).name_text
+
+
+PARTS = [
+    (Put, {"key": KEY, "value": b"on"}),
+    (Delete, {"key": KEY}),
+    (DeletePrefix, {"prefix": KEY}),
+    (CompareAndSwap, {"key": KEY, "expected": b"off", "value": b"on"}),
+    (CompareAndSwap, {"key": KEY, "expected": None, "value": b"on"}),
+    (ValueIs, {"key": KEY, "value": b""}),
+    (ValueIs, {"key": KEY, "value": None}),
+    (RevisionIs, {"key": KEY, "revision": 0}),
+    (LockIsHeld, {"name": KEY, "token": 7}),
+]
+
+
+@pytest.mark.parametrize(("kind", "fields"), PARTS)
+@pytest.mark.parametrize("convert", [bytes.decode, bytes, bytearray, memoryview])
+def test_operations_and_conditions_take_text_by_position(kind, fields, convert) -> None:
+    part = kind(*(convert(one) if type(one) is bytes else one for one in fields.values()))
+    assert {part, pickle.loads(pickle.dumps(part)), dataclasses.replace(part)} == {kind(**fields)}
+    assert fields.items() <= dataclasses.asdict(part).items()
+    assert kind.__match_args__ == tuple(fields)
+    with pytest.raises(dataclasses.FrozenInstanceError):
+        setattr(part, next(iter(fields)), b"")
+
+
+@pytest.mark.parametrize(("kind", "fields"), PARTS)
+@pytest.mark.parametrize("wrong", [21.5, True, [b"a"], "\ud800"])
+def test_a_wrong_type_is_refused_at_once(kind, fields, wrong) -> None:
+    for field in dataclasses.fields(kind):
+        with pytest.raises(UsageError, match=r"must be (str or bytes|a whole number), not|UTF-8"):
+            kind(**fields | {field.name: wrong})
+
+
+def test_an_operation_is_matched_and_replaced() -> None:
+    match dataclasses.replace(Put("a", "b", revision=3), value="c"):
+        case Put(b"a", value=value, revision=3):
+            assert value == b"c"
+        case other:
+            pytest.fail(repr(other))

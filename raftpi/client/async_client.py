@@ -229,10 +229,16 @@ class AsyncClient:
         operations: Sequence[TransactionOperation] = (),
         *,
         conditions: Sequence[TransactionCondition] = (),
+        ttl_s: float | None = None,
         lease: LeaseView | int | None = None,
     ) -> int:
         return await self._run(
-            lease_calls.transaction, operations, conditions, lease_id(lease), 0, self._timeout_us
+            lease_calls.transaction,
+            operations,
+            conditions,
+            lease_id(lease, ttl_s),
+            0 if ttl_s is None else ttl_in_us(ttl_s),
+            self._timeout_us,
         )
 
     async def delete_prefix(self, prefix: Text) -> int:

@@ -346,25 +346,32 @@ class Client:
         operations: Sequence[TransactionOperation] = (),
         *,
         conditions: Sequence[TransactionCondition] = (),
+        ttl_s: float | None = None,
         lease: LeaseView | int | None = None,
     ) -> int:
         """If all conditions hold, run all operations, otherwise none. Return the revision, or 0.
 
             client.transaction(
-                [Put(key=b"a", value=b"1"), Delete(key=b"b")],
-                conditions=[RevisionIs(key=b"a", revision=7), lock.condition],
+                [Put("a", "1"), Delete("b")],
+                conditions=[RevisionIs("a", 7), lock.condition],
             )
 
         `operations`: `Put`, `Delete` and `DeletePrefix`, in their order.
         `conditions`: `ValueIs`, `RevisionIs` and `LockIsHeld`. If one does not hold, nothing is
         changed and 0 is returned. Together with the operations there may be 1,000.
-        `lease`: the written keys are deleted when this lease ends.
+        `ttl_s`: the written keys are deleted together after this time, as with `put`.
+        `lease`: instead, they are deleted when this lease ends.
 
         Raises LeaseLost if the lease has ended, Refused, Timeout (it may have taken effect),
         Unavailable and UsageError.
         """
         return self._run(
-            lease_calls.transaction, operations, conditions, lease_id(lease), 0, self._timeout_us
+            lease_calls.transaction,
+            operations,
+            conditions,
+            lease_id(lease, ttl_s),
+            0 if ttl_s is None else ttl_in_us(ttl_s),
+            self._timeout_us,
         )
 
     def delete_prefix(self, prefix: Text) -> int:

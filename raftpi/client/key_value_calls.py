@@ -127,7 +127,7 @@ def put(
     caller: Caller, key: Text, value: Text, revision: int | None, timeout_us: int
 ) -> Steps[int]:
     """Set a key and return its new revision, or 0 if it does not have the revision required."""
-    operation = Put(key=to_bytes(key, "key"), value=to_bytes(value, "value"), revision=revision)
+    operation = Put(key, value, revision=revision)
     result = (yield from submit(caller, operation, timeout_us)).result
     return result.revision if isinstance(result, Written) else 0
 
@@ -140,17 +140,13 @@ def get(caller: Caller, key: Text, timeout_us: int) -> Steps[Entry | None]:
 
 def delete(caller: Caller, key: Text, revision: int | None, timeout_us: int) -> Steps[bool]:
     """Delete a key, and return whether there was something to delete."""
-    operation = Delete(key=to_bytes(key, "key"), revision=revision)
+    operation = Delete(key, revision=revision)
     return isinstance((yield from submit(caller, operation, timeout_us)).result, Written)
 
 
 def cas(caller: Caller, key: Text, old: Text | None, new: Text, timeout_us: int) -> Steps[bool]:
     """Set a key if it has the old value, and return whether it was set."""
-    operation = CompareAndSwap(
-        key=to_bytes(key, "key"),
-        expected=None if old is None else to_bytes(old, "old value"),
-        value=to_bytes(new, "new value"),
-    )
+    operation = CompareAndSwap(key, old, new)
     return isinstance((yield from submit(caller, operation, timeout_us)).result, Written)
 
 

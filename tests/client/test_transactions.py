@@ -40,8 +40,31 @@ def test_all_operations_run_if_all_conditions_hold(client: Client) -> None:
 def test_an_operation_with_a_revision_is_a_usage_error(client: Client) -> None:
     with pytest.raises(UsageError, match="RevisionIs"):
         client.transaction([Put(key=b"k", value=b"v", revision=3)])
-    with pytest.raises(UsageError, match="malformed"):
-        client.transaction([Put(key="k", value=b"v")])  # type: ignore[arg-type]
+    with pytest.raises(UsageError, match="wrong place"):
+        client.transaction([ValueIs("k", "v")])
+
+
+def test_a_transaction_takes_text_and_a_time_to_live(cluster: FakeCluster, client: Client) -> None:
+    first = client.transaction([Put("ä", "1"), Put("b", "2")], ttl_s=None)
+    assert dict(cluster.machine.lease_ttls()) == {}
+    operations = [Put("ä", "ö"), Put("c", "[3]"), Delete("b")]
+    assert client.transaction(operations, conditions=[ValueIs("ä", "2")], ttl_s=30) == 0
+    revision = client.transaction(operations, conditions=[RevisionIs("ä", first)], ttl_s=30.5)
+    assert {entry.key_text: entry.text for entry in client.list()} == {"ä": "ö", "c": "[3]"}
+    assert dict(cluster.machine.lease_ttls()) == {revision: 30_500_000}
+    client.submit_command(EndLease(lease=revision))
+    assert client.list() == []
+
+
+def test_a_wrong_time_to_live_changes_nothing(cluster: FakeCluster, client: Client) -> None:
+    for ttl_s in (0, -1, 1e300, float("nan"), "10"):
+        with pytest.raises(UsageError, match="time to live"):
+            client.transaction([Put("k", "v")], ttl_s=ttl_s)
+    with pytest.raises(UsageError, match="not both"):
+        client.transaction([Put("k", "v")], ttl_s=10, lease=5)
+    with pytest.raises(Refused, match="time to live"):
+        client.transaction([Put("k", "v")], ttl_s=366 * 86_400)
+    assert cluster.applied == []
 
 
 def test_a_transaction_that_is_too_long_is_refused(client: Client) -> None:
