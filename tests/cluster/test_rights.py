@@ -1,5 +1,6 @@
 """Real daemons, and client keys with rights."""
 
+import asyncio
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -9,7 +10,7 @@ import pytest
 
 from raftpi.cli.arguments import MODULES
 from raftpi.cli.main import main
-from raftpi.client import Client
+from raftpi.client import AsyncClient, Client
 from raftpi.errors import PermissionDenied, Unavailable
 from tests.cluster.guarded import GuardedCluster
 from tests.cluster.waiting import wait_until
@@ -120,6 +121,24 @@ def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: Guarde
         pytest.raises(Unavailable),
     ):
         removed.get("in/k")
+
+
+@pytest.mark.slow
+def test_an_election_is_kept_by_renewals_until_the_right_is_gone(guarded: GuardedCluster) -> None:
+    async def stand() -> None:
+        async with (
+            AsyncClient(key=guarded.key_file("write"), timeout_s=20) as writer,
+            AsyncClient(key=guarded.key_file("read"), timeout_s=20) as reader,
+            await writer.election("in/boss", ttl_s=2).stand("me") as held,
+        ):
+            assert (await reader.election("in/boss").leader()).value == b"me"
+            with pytest.raises(PermissionDenied):
+                await reader.election("in/boss").stand("you")
+            assert not await held.wait_lost(timeout_s=3)
+            reload(guarded, write='write = ["out/"]')
+            assert await held.wait_lost(timeout_s=20)
+
+    asyncio.run(stand())
 
 
 def test_every_command_has_a_row() -> None:

@@ -102,3 +102,19 @@ def test_what_the_user_may_not_read_is_a_warning_and_the_rest_is_checked(
     assert (err.count("run this with sudo"), "dmesg" in err) == (2, False)
     (tmp_path / "trusted.toml").write_text("[[node")
     assert run(config, check=True) == 16
+
+
+def test_broken_rights(config: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "rights.toml").write_text("[[clients]]\n")
+    assert run(config, check=True) == 16
+    assert "rights.toml: clients: unknown setting" in capsys.readouterr().err
+
+
+def test_rights_without_keys(
+    config: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "rights.toml").touch()
+    text = Path(config).read_text().replace(f'keys = "{tmp_path}"', "insecure_network = true")
+    Path(config).write_text(text)
+    assert run(config, check=True) == 0
+    assert "rights.toml has no effect" in "".join(capsys.readouterr())

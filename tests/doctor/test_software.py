@@ -241,6 +241,18 @@ def test_the_client_key_is_only_used_if_it_is_readable(installed: Installed) -> 
     assert board_client_key(installed.config, path, barred) is None
 
 
+def test_rights_are_checked(installed: Installed) -> None:
+    def severity_with(text: str) -> Severity:
+        installed.trusted.with_name("rights.toml").write_text(text)
+        return installed.findings()["keys, rights"].severity
+
+    assert "keys, rights" not in installed.findings()
+    table = '[[client]]\nname = "attic"\npublic = "{}"\nread = ["a/"]\n'
+    assert severity_with(table.format(installed.keys.stranger.public)) is Severity.OK
+    assert severity_with(table.format(installed.keys.admin.public)) is Severity.PROBLEM
+    assert severity_with(table) is Severity.PROBLEM
+
+
 def test_missing_keys_are_only_ok_on_the_loopback_interface(tmp_path: Path) -> None:
     board = fake_board(tmp_path / "root")
     path = tmp_path / "raftpi.toml"

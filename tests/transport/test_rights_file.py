@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.access.rights import Rights
+from raftpi.cli.main import main
 from raftpi.errors import KeyProblem
 from raftpi.transport.rights_file import read_rights
 
@@ -23,6 +24,12 @@ def read(directory: Path, data: bytes, mode: int = 0o644) -> dict[str, Rights]:
 def test_rights_are_read_also_from_a_file_of_windows(tmp_path: Path, text: str) -> None:
     rights = Rights(owner="the key attic", read=(b"",), write=("dach/ü".encode(),))
     assert read(tmp_path, text.encode()) == {KEY: rights}
+
+
+def test_keys_show_prints_the_rights(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    read(tmp_path, ATTIC.encode())
+    assert main(["keys", "show", str(tmp_path)]) == 0
+    assert f"limited:attic  {KEY}  read all keys; write 'dach/ü'" in capsys.readouterr().out
 
 
 def test_a_missing_or_empty_file_has_no_keys(tmp_path: Path) -> None:
