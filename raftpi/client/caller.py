@@ -84,6 +84,8 @@ class Caller(ABC):
         """
         self.random = random or SystemRandom()
         self.reasons: dict[str, str] = {}
+        # The endpoints whose last event in `replies` had `EndpointLost.has_no_rights`.
+        self.without_rights: set[str] = set()
         self.nodes = KnownNodes(endpoints, latest)
         self.session: ClientSession | None = None
         self.is_closing = is_closing
@@ -171,9 +173,13 @@ class Caller(ABC):
             for event in (yield until_us):
                 if isinstance(event, EndpointLost):
                     self.reasons[event.endpoint] = event.reason
+                    self.without_rights.discard(event.endpoint)
+                    if event.has_no_rights:
+                        self.without_rights.add(event.endpoint)
                     self.nodes.mark_silent(event.endpoint)
                     received.append((event.endpoint, None))
                 elif isinstance(event, ReplyReceived):
+                    self.without_rights.discard(event.endpoint)
                     received.append((event.endpoint, event.reply))
         return received
 

@@ -313,7 +313,11 @@ class NodeConnections:
                     self._send_all(endpoint, connection.unsent)
                     return
         reason = reason or self._failure_reason(endpoint, connection)
-        self._events.append(EndpointLost(endpoint=endpoint, reason=reason))
+        key = self._key if connection.monitor.was_turned_away else None
+        has_no_rights = key is not None and not key.current_trust.user_of(key.current_pair.public)
+        self._events.append(
+            EndpointLost(endpoint=endpoint, reason=reason, has_no_rights=has_no_rights)
+        )
         if connection.awaits_key:
             self._asked.clear()  # older releases never answer
         elif was_asked:

@@ -34,6 +34,8 @@ class EndpointLost:
 
     endpoint: str
     reason: str = ""
+    # The node refuses a key that has no role in trusted.toml, as those with rights.
+    has_no_rights: bool = False
 
 
 ConnectionEvent = RequestSent | FrameReceived | EndpointLost

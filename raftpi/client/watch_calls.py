@@ -24,7 +24,7 @@ from raftpi.coordination import (
     unpack_state_page,
     unpack_watched,
 )
-from raftpi.errors import Refused, Timeout
+from raftpi.errors import PermissionDenied, Refused, Timeout
 from raftpi.status import NodeStatus, unpack_status
 from raftpi.transport.client_protocol import (
     WATCH_KEYS,
@@ -452,6 +452,8 @@ def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) ->
                 state.is_stale = False
                 state.events.append(WatchEvent(revision=state.position()))
             return
+        if state.has_begun and caller.without_rights.issuperset(caller.nodes.endpoints()):
+            raise PermissionDenied("no node accepts this key any more")
         if search.newer and not state.is_stale:
             state.endpoint = search.newer
             yield from _take_what_is_known(caller, state, until_us)

@@ -11,7 +11,7 @@ import pytest
 from raftpi.cli.arguments import MODULES
 from raftpi.cli.main import main
 from raftpi.client import AsyncClient, Client
-from raftpi.errors import PermissionDenied, Unavailable
+from raftpi.errors import LockLost, PermissionDenied, Unavailable
 from tests.cluster.guarded import GuardedCluster
 from tests.cluster.waiting import wait_until
 
@@ -136,9 +136,37 @@ def test_an_election_is_kept_by_renewals_until_the_right_is_gone(guarded: Guarde
                 await reader.election("in/boss").stand("you")
             assert not await held.wait_lost(timeout_s=3)
             reload(guarded, write='write = ["out/"]')
-            assert await held.wait_lost(timeout_s=20)
+            await held.wait_lost(timeout_s=20)
 
-    asyncio.run(stand())
+    with pytest.raises(LockLost, match="needs the right to write"):
+        asyncio.run(stand())
+
+
+@pytest.mark.slow
+def test_watches_end_if_the_nodes_restart_without_their_key(guarded: GuardedCluster) -> None:
+    def restart() -> None:
+        guarded.stop()
+        guarded.write_rights()
+        guarded.start()
+
+    async def follow(watch) -> None:
+        async for event in watch:
+            assert event.is_stale
+
+    async def watch_twice() -> None:
+        with connect(guarded, "write") as writer, writer.watch("in/") as blocking:
+            async with (
+                AsyncClient(key=guarded.key_file("read"), timeout_s=20) as reader,
+                reader.watch("in/", after=writer.put("in/k", "1") - 1) as watch,
+            ):
+                assert blocking.wait(20).changes == (await watch.wait(20)).changes
+                restart()
+                with pytest.raises(PermissionDenied, match="no node accepts this key"):
+                    await asyncio.wait_for(follow(watch), 30)
+                with pytest.raises(PermissionDenied, match="no node accepts this key"):
+                    [blocking.wait(20) for _ in ("stale", "denied")]
+
+    asyncio.run(watch_twice())
 
 
 def test_every_command_has_a_row() -> None:
