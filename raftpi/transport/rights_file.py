@@ -1,7 +1,7 @@
 """rights.toml, with the client keys that may only read or write some prefixes.
 
-It lies beside trusted.toml, and these keys are not in that file. So trusted.toml keeps its format,
-and a node of an older release does not know them at all.
+It lies beside trusted.toml; on a board it is /etc/raftpi/rights.toml. These keys are not in
+trusted.toml, so that keeps its format, and a node of an older release does not know them at all.
 
     [[client]]
     name = "attic"

@@ -290,7 +290,11 @@ DECODERS: dict[str, Decoder] = {
     "export": _keys([_EXPORT, _LIST], altered_json_lines),
     "key": _file(keys.read_key, "anna.key", _KEYS["anna.key"], KeyProblem),
     "trusted-keys": _file(
-        keys.read_trust, "trusted.toml", _KEYS["trusted.toml"], KeyProblem, [keys.parse_trust]
+        keys.read_trust,
+        "trusted.toml",
+        _KEYS["trusted.toml"],
+        KeyProblem,
+        [keys.parse_trust, keys.parse_document],
     ),
     "rights": _file(read_rights, "rights.toml", _RIGHTS, KeyProblem, [parse_rights]),
     "tokens": _file(read_tokens, "web-tokens.toml", _KEYS["web-tokens.toml"], KeyProblem),
