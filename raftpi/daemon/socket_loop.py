@@ -115,10 +115,13 @@ class SocketLoop(Loop):
                 # Everything that arrived meanwhile must be handled before any timer.
                 self._poller.read_all()
                 now_us = self._clock_us()
-            timeout_ms = self.turn(now_us)
-            # Only now no request is left that was received with the former rights.
-            if self._reload_asked and timeout_ms is not None:
+            is_reloading = self._reload_asked
+            if is_reloading:
                 self._reload()
+            timeout_ms = self.turn(now_us)
+            if is_reloading and timeout_ms is not None:
+                # Only now no request is left that was received with the former rights.
+                self._node.watches.return_all(now_us)
                 timeout_ms = 0
 
     def close(self) -> None:
@@ -293,7 +296,6 @@ class SocketLoop(Loop):
             self._keyring.reload()
         except KeyProblem as error:
             problem = str(error)
-        self._node.watches.return_all(self._clock_us())
         self._client_handler.trusted_text = format_trust(self._keyring.credentials.trust)
         changed = self._listeners.peers.set_credentials(self._keyring.credentials)
         if changed:
