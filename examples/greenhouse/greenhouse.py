@@ -12,10 +12,11 @@ import argparse
 import asyncio
 import random
 import socket
+from contextlib import suppress
 from statistics import mean
 
 from raftpi.client import AsyncClient
-from raftpi.errors import LeaseLost, Timeout, Unavailable
+from raftpi.errors import DecodeError, LeaseLost, Timeout, Unavailable
 
 TARGET = "greenhouse/target"
 SENSORS = "greenhouse/sensors/"
@@ -44,28 +45,24 @@ async def measure(client: AsyncClient, board: str, ttl_s: float) -> None:
 async def follow(client: AsyncClient, values: dict[str, str]) -> None:
     """Keep `values` equal to the keys of the greenhouse, and report sensors that are silent."""
     async for event in client.watch("greenhouse/", after=0):
-        changes = {change.key.decode(errors="replace"): change.value for change in event.changes}
-        found = {
-            key: value.decode(errors="replace")
-            for key, value in changes.items()
-            if value is not None
-        }
-        # After a reset, `found` has all keys that exist.
-        gone = values.keys() - found.keys() if event.is_reset else changes.keys() - found.keys()
-        for key in gone:
-            values.pop(key, None)
-            if key.startswith(SENSORS):
-                report_silence(key.removeprefix(SENSORS))
-        values.update(found)
+        sensors = {key for key in values if key.startswith(SENSORS)}
+        if event.is_reset:  # then the event has all keys that exist
+            values.clear()
+        for change in event.changes:
+            with suppress(DecodeError):  # what is not text counts as deleted
+                values.pop(change.key_text, None)
+                if change.text is not None:
+                    values[change.key_text] = change.text
+        for key in sensors - values.keys():
+            report_silence(key.removeprefix(SENSORS))
 
 
 def is_cold(values: dict[str, str]) -> bool:
     """Return whether to heat. Without a target or a sensor, do not."""
-    try:
+    with suppress(KeyError, ValueError):
         measured = [float(value) for key, value in values.items() if key.startswith(SENSORS)]
         return mean(measured) < float(values[TARGET])
-    except (KeyError, ValueError):
-        return False
+    return False
 
 
 async def heat(
@@ -90,16 +87,17 @@ async def heat(
 async def main() -> None:
     """Do all three at the same time. If one of them fails, the program ends."""
     parser = argparse.ArgumentParser(description="Keep a greenhouse warm.")
-    parser.add_argument("heater", help="address of heater.py, HOST:PORT")
+    parser.add_argument("heater", nargs="?", help="HOST:PORT of heater.py; or only measure")
     parser.add_argument("--board", default=socket.gethostname(), help="name of this board")
     parser.add_argument("--ttl", type=float, default=10, help="seconds until others take over")
     options = parser.parse_args()
-    host, _, port = options.heater.rpartition(":")
     values: dict[str, str] = {}
     async with AsyncClient() as client, asyncio.TaskGroup() as tasks:
         tasks.create_task(measure(client, options.board, options.ttl))
-        tasks.create_task(follow(client, values))
-        tasks.create_task(heat(client, options.board, options.ttl, (host, int(port)), values))
+        if options.heater:
+            host, _, port = options.heater.rpartition(":")
+            tasks.create_task(follow(client, values))
+            tasks.create_task(heat(client, options.board, options.ttl, (host, int(port)), values))
 
 
 if __name__ == "__main__":
