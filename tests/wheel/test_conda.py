@@ -64,7 +64,7 @@ def test_the_commands_of_the_readme_a_watch_and_a_lock(tmp_path: Path) -> None:
             subprocess.run([".venv/bin/raftpi", "cluster", "clean"], cwd=clone, check=False)
     newest = re.findall(r"Python 3\.11 to (3\.\d+)", readme)[0]
     assert re.search(rf"^Python {newest}\.\d+ \| packaged by conda-forge", output, re.M)
-    assert "example: b'72.5'" in output
+    assert "example: 72.5" in output
     assert re.search(r"^watched: .*temperature.*73\.5", output, re.M)
     assert "keys.jsonl.gz: 1 key of revision" in output
     assert not re.search("Traceback|Warning", output)
