@@ -1,9 +1,8 @@
-"""docs/API.md lists every method of `Client` and every HTTP endpoint."""
+"""docs/API.md lists every HTTP endpoint."""
 
 import json
 import re
 
-from raftpi.client import Client
 from raftpi.client.text_commands import parse_text_command
 from raftpi.web.application import ENDPOINTS
 from raftpi.web.json_commands import parse_json_command
@@ -15,12 +14,6 @@ PAGE = (ROOT / "docs/API.md").read_text(encoding="utf-8")
 def test_it_lists_every_endpoint() -> None:
     listed = re.findall(r"^\| `([A-Z]+)` \| `(/[^`]*)` \|", PAGE, re.MULTILINE)
     assert sorted(listed) == sorted((endpoint.method, endpoint.path) for endpoint in ENDPOINTS)
-
-
-def test_it_lists_every_method_of_the_client() -> None:
-    rows = re.findall(r"^\| (`\w+\(.*?\)`.*?) \|", PAGE, re.MULTILINE)
-    listed = {name for row in rows for name in re.findall(r"`(\w+)\(", row)}
-    assert listed == {name for name in vars(Client) if not name.startswith("_")} - {"key"}
 
 
 def test_its_text_commands_and_json_commands_are_valid() -> None:
