@@ -29,7 +29,8 @@ from raftpi.command import (
 )
 from raftpi.coordination import ClientCommand, ExtendedResult, unpack_extended_result
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
-from raftpi.text import Text, WithKey, to_bytes
+from raftpi.text.accessors import WithKey
+from raftpi.text.arguments import Text, to_bytes
 from raftpi.transport.client_protocol import SuccessReply
 
 PAGE_COUNT = 1000

@@ -12,7 +12,7 @@ from raftpi.client.retries import ReadCall
 from raftpi.coordination import DescribeLease, LeaseState, unpack_lease_state
 from raftpi.errors import Refused, UsageError
 from raftpi.formats.fixed_texts import UNKNOWN_QUERY
-from raftpi.text import Text, to_bytes
+from raftpi.text.arguments import Text, to_bytes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

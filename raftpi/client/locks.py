@@ -23,7 +23,8 @@ from raftpi.client.watches import AsyncWatch, Watch
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
 from raftpi.system import clock
-from raftpi.text import Text, WithLockName, WithValue, to_bytes
+from raftpi.text.accessors import WithLockName, WithValue
+from raftpi.text.arguments import Text, to_bytes
 
 # Only for type checkers, see `pool_owners.py`.
 if TYPE_CHECKING:
