@@ -19,7 +19,8 @@ environment := PYTHON='$(PYTHON)' sh scripts/environment.sh '$(VENV)'
 .PHONY: help demo check test test-slow search images test-root test-boards test-gpio lint format coverage soak \
     service greenhouse mutants bench bench-quick animation pictures playground wheel clean \
     bench-environment demo-environment test-environment \
-    browser-environment proxy-environment metrics-environment ansible-environment conda-environment
+    browser-environment proxy-environment metrics-environment ansible-environment conda-environment \
+    mqtt-environment
 
 board_packages := systemd-container mmdebstrap iproute2 openssh-client
 pi_packages := qemu-system-arm qemu-user-static binfmt-support mmdebstrap device-tree-compiler \
@@ -43,7 +44,7 @@ check: lint ## Check style and types, and test the algorithm, the storage and th
 test: metrics-environment lint ## Check style and types, and run all tests that are quick and need no root
 	@$(pytest) --dist loadfile -m '$(quick)' $(PYTEST_ARGS)
 
-test-slow: browser-environment proxy-environment metrics-environment ansible-environment conda-environment playground ## Run the slow tests that need no root
+test-slow: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment playground ## Run the slow tests that need no root
 	@$(pytest) --dist worksteal -m 'slow and not alone and not root and not soak' $(PYTEST_ARGS) || $(none_is_fine)
 	@$(run) pytest -m 'slow and alone and not root and not soak' $(PYTEST_ARGS) || $(none_is_fine)
 
@@ -78,7 +79,7 @@ format: test-environment ## Format all files
 	@$(run) ruff check --fix --quiet . || true
 	@$(run) ruff format --quiet .
 
-coverage: browser-environment proxy-environment metrics-environment ansible-environment conda-environment playground ## Run the tests and show the code that they do not reach
+coverage: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment playground ## Run the tests and show the code that they do not reach
 	@$(run) coverage erase
 	@$(run) coverage run -m pytest -m 'not root and not soak' $(PYTEST_ARGS)
 	@$(run) coverage combine --quiet
@@ -141,6 +142,9 @@ proxy-environment: test-environment
 
 metrics-environment: test-environment
 	@sh scripts/debian_program.sh '$(VENV)' prometheus /usr/bin/promtool
+
+mqtt-environment: test-environment
+	@sh scripts/mosquitto.sh '$(VENV)'
 
 conda-environment: test-environment
 	@sh scripts/conda_python.sh '$(VENV)'

@@ -15,6 +15,7 @@ from tests.systemd.unit_file import (
     GATEWAY,
     HEATER,
     LAMP,
+    MQTT,
     SYSUSERS,
     TMPFILES,
 )
@@ -46,7 +47,9 @@ def systemd_is_installed() -> None:
 
 
 @pytest.mark.parametrize(
-    "unit", [DAEMON, LAMP, GATEWAY, BACKUP], ids=["daemon", "lamp", "gateway", "backup"]
+    "unit",
+    [DAEMON, LAMP, GATEWAY, BACKUP, MQTT],
+    ids=["daemon", "lamp", "gateway", "backup", "mqtt"],
 )
 def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
     done = run("systemd-analyze", "security", "--offline=true", "--no-pager", str(unit))
@@ -57,7 +60,7 @@ def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
 
 def test_systemd_understands_every_line(tmp_path: Path) -> None:
     copies = []
-    for unit in (DAEMON, LAMP, GATEWAY, HEATER, BACKUP, BACKUP_TIMER):
+    for unit in (DAEMON, LAMP, GATEWAY, HEATER, MQTT, BACKUP, BACKUP_TIMER):
         # The programs exist only on boards. Everything else is the same as there.
         text = re.sub(r"(?m)^(ExecStart(?:Post)?=[-+]*)\S+", r"\1/bin/true", unit.read_text())
         copies.append(tmp_path / unit.name)

@@ -10,6 +10,7 @@ GATEWAY = UNITS / "raftpi-web.service"
 BACKUP = UNITS / "raftpi-backup.service"
 BACKUP_TIMER = UNITS / "raftpi-backup.timer"
 HEATER = UNITS.parent / "examples" / "heater" / "heater.service"
+MQTT = UNITS.parent / "examples" / "mqtt" / "raftpi-mqtt.service"
 SYSUSERS = UNITS / "raftpi.sysusers"
 TMPFILES = UNITS / "raftpi.tmpfiles"
 
