@@ -243,17 +243,22 @@ def test_two_boards_of_three_are_lost(owner: Owner) -> None:
         """Return whether the survivor has begun the new cluster."""
         return len(list(data.glob("set-aside-*"))) > kept_count
 
+    def connect(number: int) -> None:
+        network.change_address(number, owner.cluster.board(number).address)
+        owner.connect_board(number)
+
     with owner.writing("recovery from two lost boards of three", may_fail=True) as writing:
         for number in lost:
             owner.cluster.board(number).erase_disk()
+        # One of them has its new SD card already, without raftpi.
+        connect(lost[0])
         owner.play_until(is_time, "recover.yml", "-e", f"raftpi_lost={names}")
         owner.play("recover.yml", "-e", f"raftpi_lost={names}")
         assert set(owner.nodes()) == {survivor}
         writing.wait_for_progress(timeout_s=60)
     writing.assert_no_write_lost()
-    for number in lost:
-        network.change_address(number, owner.cluster.board(number).address)
-        owner.connect_board(number)
+    for number in lost[1:]:
+        connect(number)
     owner.play("add.yml")
     owner.wait_until_healthy()
 

@@ -1,6 +1,9 @@
 ---
 # Find boards that do not answer at their address in the inventory, because they have not got it yet,
 # and reach them at the one that the others know.
+- name: Check that no board is left out
+  ansible.builtin.import_tasks: check_no_limit.yml
+
 - name: Try the addresses in the inventory
   ansible.builtin.command: cat /etc/raftpi/raftpi.toml
   register: _raftpi_probe

@@ -1,6 +1,9 @@
 ---
 # Make a new cluster from the best data, if the old one has no majority any more. If an earlier run has
 # done so, the new cluster works already, and this run continues.
+- name: Check that no board is left out
+  ansible.builtin.import_tasks: check_no_limit.yml
+
 - name: Read what the data directory of each board holds
   ansible.builtin.command: /usr/local/bin/raftpi recover --json
   register: _raftpi_probe
@@ -67,6 +70,9 @@
 - name: Leave out the lost boards
   ansible.builtin.meta: end_host
   when: _raftpi_probe is unreachable
+
+- name: Leave out the boards without raftpi
+  ansible.builtin.import_tasks: leave_out_new_boards.yml
 
 - name: Make a new cluster
   when: raftpi_recovery_state.state == "lost" and not ansible_check_mode

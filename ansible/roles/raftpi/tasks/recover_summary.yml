@@ -6,6 +6,6 @@
       Switch it on and run add.yml. Delete the others from the inventory
   vars:
     raftpi_non_members: "{{ raftpi_members | rejectattr('id', 'in', raftpi_cluster.members | map(attribute='id')) }}"
-    raftpi_missing_names: "{{ raftpi_non_members | raftpi_unreachable(hostvars) }}"
+    raftpi_missing_names: "{{ raftpi_non_members | rejectattr('host', 'in', ansible_play_hosts) | map(attribute='name') | list }}"
   when: raftpi_missing_names != [] and not ansible_check_mode
   run_once: true

@@ -9,6 +9,9 @@
     quiet: true
   run_once: true
 
+- name: Check that no board is left out
+  ansible.builtin.import_tasks: check_no_limit.yml
+
 - name: Look for an interrupted run
   ansible.builtin.command: cat /opt/raftpi/restore/done
   register: _raftpi_probe
@@ -29,9 +32,13 @@
     quiet: true
   run_once: true
 
+- name: Leave out the boards without raftpi
+  ansible.builtin.import_tasks: leave_out_new_boards.yml
+
 - name: Determine which board begins
   ansible.builtin.set_fact:
-    raftpi_restore_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}"
+    raftpi_restore_host: >-
+      {{ (raftpi_members | selectattr('host', 'in', ansible_play_hosts) | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}
 
 - name: Copy the backup to this board
   when: inventory_hostname == raftpi_restore_host
