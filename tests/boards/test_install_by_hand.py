@@ -91,6 +91,8 @@ def test_install_use_and_uninstall(board: Board) -> None:
     assert (
         as_anna(board, "raftpi put a 72.5 --timeout 30 >/dev/null; raftpi get a").strip() == "72.5"
     )
+    program = "from raftpi.client import Client; print(Client().get('a').text)"
+    assert as_anna(board, f'python3 -c "{program}"').strip() == "72.5"
     as_anna(board, "sudo systemctl start raftpi-backup")
     assert len(list(board.path("/var/lib/raftpi-backup").glob("*.gz"))) == 1
     found = findings(board)

@@ -42,6 +42,15 @@
     group: root
     mode: "0644"
 
+# Debian's Python reads this directory in every version. The path comes last in sys.path.
+- name: Let Python programs import raftpi
+  ansible.builtin.copy:
+    src: raftpi.pth
+    dest: /usr/lib/python3/dist-packages/
+    owner: root
+    group: root
+    mode: "0644"
+
 - name: Copy the definitions of users and directories
   ansible.builtin.copy:
     src: "{{ raftpi_repository }}/systemd/{{ item.source }}"

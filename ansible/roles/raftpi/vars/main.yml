@@ -61,6 +61,7 @@ raftpi_installed_paths:
   - /etc/NetworkManager/conf.d/raftpi.conf
   - /etc/systemd/journald.conf.d/raftpi.conf
   - /etc/systemd/system.conf.d/raftpi.conf
+  - /usr/lib/python3/dist-packages/raftpi.pth
   - /usr/lib/sysusers.d/raftpi.conf
   - /usr/lib/tmpfiles.d/raftpi.conf
   - /usr/local/share/bash-completion/completions/raftpi
