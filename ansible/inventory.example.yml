@@ -68,7 +68,7 @@ raftpi:
 
     # The dashboard on every board, for example at http://192.168.1.11:8000. Users need a token. To
     # create one, run `raftpi web-token anna --admin --file web-tokens.toml`, which prints it only
-    # once.
+    # once. For a device, write `--write sensors/attic/ --read set-points/` in place of `--admin`.
     # raftpi_web: true
     # raftpi_web_listen: 0.0.0.0:8000
     # raftpi_web_tokens: web-tokens.toml
@@ -85,6 +85,10 @@ raftpi:
     # raftpi_clients:
     #   - name: anna
     #     role: admin        # ordinary may not transfer leadership, change members or inject faults
+    #     public: "…40 characters…"
+    #   - name: attic        # rights in place of a role: only keys that begin with these prefixes
+    #     write: ["sensors/attic/"]
+    #     read: ["set-points/"]
     #     public: "…40 characters…"
 
     # roles/raftpi/defaults/main.yml describes all other variables.

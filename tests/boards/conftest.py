@@ -65,6 +65,7 @@ def cluster(
     """Install a cluster with the playbook over ssh, and poll its statuses."""
     directory = tmp_path_factory.mktemp("cluster")
     deployment = Deployment(bench, directory)
+    deployment.add_sensor()
     cluster = BoardCluster(bench, deployment, directory)
     pytestconfig.stash[CLUSTER] = cluster
     for board in bench.boards():

@@ -17,6 +17,7 @@ from tests.wheel.built import build, copy_tree
 
 ROOT = Path(__file__).parents[2]
 CLIENT = "bench"
+ORIGIN = "http://panel.local"
 
 # Pins for gpiozero that record every change (tests/led/recording_pins).
 PIN_FACTORY = "recording"
@@ -27,6 +28,12 @@ RECORD = f"{RECORD_DIRECTORY}/changes"
 # The unit of the LED service forbids all writing. Here it must write the record.
 DROP_IN = "/etc/systemd/system/raftpi-led.service.d/recording-pins.conf"
 DROP_IN_TEXT = f"[Service]\nReadWritePaths={RECORD_DIRECTORY}\n"
+
+
+def _new_key(path: Path) -> str:
+    """Create a key file, and return the public key."""
+    words = [sys.executable, "-m", "raftpi", "keys", "new", str(path), "--json"]
+    return str(json.loads(run(words))["public"])
 
 
 class Deployment:
@@ -47,8 +54,10 @@ class Deployment:
         self.wheel = build(self._tree, directory / "wheel")
         (directory / "key").mkdir()
         self.key = directory / "key" / f"{CLIENT}.key"
-        words = [sys.executable, "-m", "raftpi", "keys", "new", str(self.key), "--json"]
-        public = json.loads(run(words))["public"]
+        self.sensor_key = self.key.with_name("sensor.key")
+        self._clients: list[dict[str, object]] = [
+            {"name": CLIENT, "role": "admin", "public": _new_key(self.key)}
+        ]
         self.tokens = {
             role: add_token(directory / "tokens.toml", role, role) for role in ("admin", "read")
         }
@@ -61,12 +70,20 @@ class Deployment:
             "raftpi_wheel": str(self.wheel),
             "raftpi_pin_factory": PIN_FACTORY,
             "raftpi_lamp_environment": {"RECORDING_PINS_FILE": RECORD},
-            "raftpi_clients": [{"name": CLIENT, "role": "admin", "public": public}],
+            "raftpi_clients": self._clients,
         }
         self._inventory = directory / "inventory.json"
-        self.write_inventory(
-            {number: {"ansible_host": names.board_host(number)} for number in bench.numbers()}
-        )
+        self._boards = {n: {"ansible_host": names.board_host(n)} for n in bench.numbers()}
+        self.write_inventory(self._boards)
+
+    def add_sensor(self) -> None:
+        """Add a key and a token with rights, and an origin, to the first inventory."""
+        rights = {"read": ["set-points/"], "write": ["sensors/attic/"]}
+        self._clients.append({"name": "sensor", "public": _new_key(self.sensor_key)} | rights)
+        tokens = self._directory / "tokens.toml"
+        self.tokens["limited"] = add_token(tokens, "sensor", "limited", **rights)
+        self._variables["raftpi_web_settings"] = {"origins": [ORIGIN]}
+        self.write_inventory(self._boards)
 
     def use_wheel(self, wheel: Path) -> None:
         """Let the next inventory name another wheel."""

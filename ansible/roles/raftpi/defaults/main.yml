@@ -25,7 +25,8 @@ raftpi_extra_settings: {}
 # --- access ---
 # Clients on other computers: [{name: anna, role: admin, public: "..."}]. `raftpi keys new
 # anna.key` creates a key and prints its public part. Clients with the role `ordinary` may not
-# transfer leadership, change members or inject faults.
+# transfer leadership, change members or inject faults. In place of a role, a key may have lists of
+# prefixes: {name: attic, public: "...", write: [sensors/attic/], read: [set-points/]}.
 raftpi_clients: []
 # Users on the boards that are added to the group raftpi. They need no key there.
 raftpi_people: []
@@ -39,9 +40,11 @@ raftpi_web: false
 # By default only the board itself can connect. 0.0.0.0:8000 allows the network, and needs tokens.
 raftpi_web_listen: 127.0.0.1:8000
 # A file with tokens on this computer, for all boards. `raftpi web-token anna --admin --file FILE`
-# creates it. With this file, everyone needs a token, also on the board itself.
+# creates it; --read PREFIX and --write PREFIX give a token rights in place of a role. It replaces the
+# file on the boards. With this file, everyone needs a token, also on the board itself.
 raftpi_web_tokens: ""
 # More settings for [web] in raftpi.toml: {certificate: /etc/raftpi/web.pem, certificate_key: ...}
+# or {origins: ["http://panel.local"]}
 raftpi_web_settings: {}
 
 # --- backups ---

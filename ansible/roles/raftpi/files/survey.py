@@ -46,6 +46,8 @@ UNITS = (
 BOOT_CONFIG = Path("/boot/firmware/config.txt")
 NETWORK = Path("/sys/class/net")
 DATA = "/var/lib/raftpi"
+RIGHTS_MODULE = "raftpi/access/rights.py"
+RIGHTS_HEAD = b"# Written by Ansible"
 
 
 def main(release, *parts):
@@ -67,6 +69,7 @@ def main(release, *parts):
         "next_client_key": public_key(ETC / "client.next.key"),
         "has_old_keys": (ETC / "keys/node.old.key").exists() or (ETC / "client.old.key").exists(),
         "trusted": read_toml(ETC / "trusted.toml"),
+        "rights": rights(ETC, OPT),
         "has_user": has_user(),
         "units": units,
         "has_network_manager": units["NetworkManager.service"]["ActiveState"] == "active",
@@ -130,6 +133,31 @@ def has_data(document):
     return Path(document.get("node", {}).get("data", DATA), "identity").exists()
 
 
+def rights(etc, opt):
+    """Return the keys with rights, all tokens and the origins, and whether the release knows them.
+
+    After an interrupted run, the release before it may still run, and comes back after a failure.
+    """
+    path, web = etc / "rights.toml", settings(etc / "raftpi.toml").get("web", {})
+    previous = opt / "previous/opt/raftpi/current"
+    releases = [opt / "current", *([previous] if previous.is_symlink() else [])]
+    tokens = settings(Path(web.get("tokens") or etc / "web-tokens.toml"))
+    return {
+        "are_known": all((release / RIGHTS_MODULE).exists() for release in releases),
+        "has_file": path.exists(),
+        "is_by_hand": path.exists() and not path.read_bytes().startswith(RIGHTS_HEAD),
+        "clients": tables(read_toml(path) or {}, "client"),
+        "tokens": tables(tokens, "token"),
+        "origins": web.get("origins", []),
+    }
+
+
+def tables(document, name):
+    """Return the [[name]] tables of a document, also one that has only single brackets."""
+    found = document.get(name, [])
+    return [one for one in (found if isinstance(found, list) else [found]) if isinstance(one, dict)]
+
+
 def file_hashes(directory):
     """Return a hash of each systemd unit of raftpi, and of the LED service's environment."""
     found = [*directory.glob("raftpi*.*"), directory / "raftpi-led.service.d/ansible.conf"]
@@ -152,7 +180,7 @@ def read_toml(path):
     End with a message if it is damaged.
     """
     try:
-        return tomllib.loads(path.read_text(encoding="utf-8"))
+        return tomllib.loads(path.read_text(encoding="utf-8-sig"))
     except FileNotFoundError:
         return None
     except ValueError as error:

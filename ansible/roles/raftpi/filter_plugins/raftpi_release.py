@@ -8,6 +8,8 @@ from pathlib import Path
 HASH_DIGITS = 8
 # The module that defines the highest feature level of a release. Releases without it know level 1.
 LEVEL_MODULE = "raftpi/coordination.py"
+# Releases with this module know rights and origins. survey.py looks for it on the boards.
+RIGHTS_MODULE = "raftpi/access/rights.py"
 
 
 def newest_wheel(paths):
@@ -52,6 +54,12 @@ def wheel_level(wheel):
         return feature_level(archive.read(LEVEL_MODULE).decode())
 
 
+def wheel_knows_rights(wheel):
+    """Return whether the release in this wheel knows keys and tokens with rights, and origins."""
+    with zipfile.ZipFile(wheel) as archive:
+        return RIGHTS_MODULE in archive.namelist()
+
+
 def outdated_releases(releases, current, keep_count, previous=""):
     """Return the releases that can be deleted: all but the current one and `keep_count` others.
 
@@ -72,5 +80,6 @@ class FilterModule:
             "raftpi_release_name": release_name,
             "raftpi_feature_level": feature_level,
             "raftpi_wheel_level": wheel_level,
+            "raftpi_wheel_knows_rights": wheel_knows_rights,
             "raftpi_outdated_releases": outdated_releases,
         }

@@ -47,8 +47,14 @@ def trusted(members, hostvars, clients, left=(), keeps_old=True):
         result["clients"] += [
             {"name": member["name"], "role": "admin", "public": key} for key in client_keys
         ]
-    result["clients"] += [_client(client, members) for client in clients]
-    _check_unique_keys(result)
+    rows = [_client(client, members) for client in clients]
+    _check_unique_keys([*result["nodes"], *result["clients"], *rows])
+    # A key with rights belongs into rights.toml. Here it could read and write everything.
+    result["clients"] += [
+        row
+        for row, client in zip(rows, clients, strict=True)
+        if "read" not in client and "write" not in client
+    ]
     return result
 
 
@@ -96,9 +102,9 @@ def _client(client, members):
     return row | {"public": str(client["public"]).strip()}
 
 
-def _check_unique_keys(result):
+def _check_unique_keys(rows):
     owners = {}
-    for row in [*result["nodes"], *result["clients"]]:
+    for row in rows:
         owner = f"node {row['id']}" if "id" in row else f"client {row['name']}"
         if row["public"] in owners:
             raise ValueError(

@@ -42,7 +42,7 @@ def as_list(value):
 
 
 def given_clients(hostvars, host):
-    """Return `raftpi_clients` from the inventory, with public keys that are never templates.
+    """Return `raftpi_clients` from the inventory, where keys and prefixes are never templates.
 
     Everything else in the value may be a template. A function must read the value as it is written,
     because Ansible would fail in the first use of the variable.
@@ -50,13 +50,17 @@ def given_clients(hostvars, host):
     return _without_templates_in_keys(hostvars.raw_get(host).get("raftpi_clients", []))
 
 
-def _without_templates_in_keys(value):
+def _without_templates_in_keys(value, is_right=False):
     if isinstance(value, Mapping):
-        return {name: _without_templates_in_keys(item) for name, item in value.items()}
+        return {
+            name: _without_templates_in_keys(item, name in ("read", "write"))
+            for name, item in value.items()
+        }
     if isinstance(value, list):
-        return [_without_templates_in_keys(item) for item in value]
+        return [_without_templates_in_keys(item, is_right) for item in value]
+    is_data = isinstance(value, str) and (is_right or KEY.fullmatch(value))
     # Ansible marks the text of the inventory as templates. The mark is lost with a new string.
-    return "".join(list(value)) if isinstance(value, str) and KEY.fullmatch(value) else value
+    return "".join(list(value)) if is_data else value
 
 
 def variable_errors(values, defaults):

@@ -1,9 +1,16 @@
 ---
+- name: Give keys and tokens their new rights
+  ansible.builtin.import_tasks: install_rights.yml
+  when: raftpi_wanted_rights is defined
+  vars:
+    raftpi_is_last_step: true
+
 # All boards work with the new release and settings. So nothing needs the old keys any more.
 - name: Drop old keys
   ansible.builtin.import_tasks: publish_members.yml
   when: not ansible_check_mode
   vars:
+    raftpi_is_last_step: true
     raftpi_keeps_old_keys: false
 
 - name: Delete old private keys

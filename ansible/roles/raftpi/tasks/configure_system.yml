@@ -110,13 +110,3 @@
     group: root
     mode: "0644"
   when: raftpi_survey.has_avahi
-
-# The gateway notices a new file by itself.
-- name: Copy the tokens for the gateway
-  ansible.builtin.copy:
-    src: "{{ raftpi_web_tokens }}"
-    dest: "{{ raftpi_web_tokens_path }}"
-    owner: root
-    group: raftpi
-    mode: "0640"
-  when: raftpi_web | bool and raftpi_web_tokens | default("", true) != ""

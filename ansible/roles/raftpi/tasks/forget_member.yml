@@ -7,6 +7,19 @@
     raftpi_release: none
   when: inventory_hostname != raftpi_selected_board.host
 
+# The next step also gives clients the roles that the inventory has now.
+- name: Take away the rights of keys that the inventory no longer has
+  when: inventory_hostname != raftpi_selected_board.host and raftpi_survey.is_installed
+  vars:
+    raftpi_release_knows_rights: true
+    raftpi_has_token_file: false
+  block:
+    - name: Check the rights of keys
+      ansible.builtin.import_tasks: check_rights.yml
+
+    - name: Take rights away
+      ansible.builtin.import_tasks: install_rights.yml
+
 - name: Forget the key and the address
   ansible.builtin.import_tasks: publish_members.yml
   vars:

@@ -12,6 +12,9 @@
   ansible.builtin.import_tasks: check_feature_level.yml
   when: raftpi_release_level | int < raftpi_newest_level | int
 
+- name: Check the rights of keys and tokens
+  ansible.builtin.import_tasks: check_rights.yml
+
 - name: Install packages and unpack the release
   ansible.builtin.import_tasks: install_release.yml
 
@@ -21,6 +24,9 @@
 
 - name: Configure the board
   ansible.builtin.import_tasks: configure_system.yml
+
+- name: Take rights away, and copy the tokens
+  ansible.builtin.import_tasks: install_rights.yml
 
 - name: Compare the board with the inventory
   ansible.builtin.import_tasks: compare_with_inventory.yml

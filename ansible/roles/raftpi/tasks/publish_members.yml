@@ -25,9 +25,15 @@
 # The gateway reads them by itself. A stopped daemon stays stopped.
 - name: Let the running daemon read them
   ansible.builtin.command: systemctl try-reload-or-restart raftpi.service # noqa: command-instead-of-module
-  changed_when: raftpi_trusted_file is changed or raftpi_members_file is changed
+  vars:
+    raftpi_has_new_files: >-
+      {{ [raftpi_trusted_file, raftpi_members_file, raftpi_written_rights, raftpi_deleted_rights] | select('changed') | list != [] }}
+  changed_when: raftpi_has_new_files
   when:
-    - "'raftpi.service' in hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.files"
+    # A new board has got its unit after the survey.
     - >-
-      raftpi_trusted_file is changed or raftpi_members_file is changed
+      raftpi_is_last_step | default(false)
+      or 'raftpi.service' in hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.files
+    - >-
+      raftpi_has_new_files
       or hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.in_force.published | default('') != raftpi_published_hash

@@ -39,3 +39,12 @@
     fail_msg: "{{ inventory_hostname }} {{ raftpi_health.state }}: {{ raftpi_health.remedy }}"
     quiet: true
   when: not ansible_check_mode
+
+- name: Fail if rights of the inventory are missing
+  ansible.builtin.assert:
+    that: raftpi_granted_rights.withheld == []
+    fail_msg: >-
+      Not installed, or only with the rights that it had before: {{ raftpi_granted_rights.withheld | join(', ') }}. For new rights and
+      origins, all members must be reachable and run a release that knows them. Run the playbook again when they do, without --limit
+    quiet: true
+  when: raftpi_granted_rights is defined and not ansible_check_mode

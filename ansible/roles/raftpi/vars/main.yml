@@ -4,6 +4,7 @@ raftpi_defaults: "{{ lookup('ansible.builtin.file', role_path ~ '/defaults/main.
 raftpi_release: "{{ raftpi_wheel | raftpi_release_name }}"
 raftpi_release_directory: /opt/raftpi/releases/{{ raftpi_release }}
 raftpi_release_level: "{{ raftpi_wheel | raftpi_wheel_level }}"
+raftpi_release_knows_rights: "{{ raftpi_wheel | raftpi_wheel_knows_rights }}"
 raftpi_newest_level: "{{ lookup('ansible.builtin.file', raftpi_repository ~ '/raftpi/coordination.py') | raftpi_feature_level }}"
 raftpi_members: "{{ groups['raftpi'] | raftpi_members(hostvars) }}"
 raftpi_own_member: "{{ raftpi_members | selectattr('host', 'equalto', inventory_hostname) | first }}"
@@ -15,12 +16,16 @@ raftpi_unlisted_members: "{{ raftpi_members | raftpi_unlisted_members(hostvars, 
 # The [[member]] tables and the keys, which are the same on all boards.
 raftpi_member_tables: "{{ raftpi_members | raftpi_member_tables(hostvars, raftpi_known_nodes.online) + raftpi_unlisted_members }}"
 raftpi_keeps_old_keys: "{{ not ansible_check_mode }}"
-raftpi_trusted_keys: >-
-  {{ raftpi_members | raftpi_trusted(hostvars, hostvars | raftpi_given_clients(inventory_hostname) | raftpi_list,
-  raftpi_unlisted_members, raftpi_keeps_old_keys | bool) }}
+raftpi_listed_clients: "{{ hostvars | raftpi_given_clients(inventory_hostname) | raftpi_list }}"
+raftpi_trusted_keys: "{{ raftpi_members | raftpi_trusted(hostvars, raftpi_listed_clients, raftpi_unlisted_members, raftpi_keeps_old_keys | bool) }}"
+# The surveys of the boards that are still in this run, by host.
+raftpi_surveys: "{{ ansible_play_hosts | raftpi_surveys(hostvars) }}"
+raftpi_rights_text: "{{ raftpi_granted_rights.clients | default([]) | raftpi_rights_text }}"
+raftpi_has_token_file: "{{ raftpi_web | bool and raftpi_web_tokens | default('', true) != '' }}"
+raftpi_tokens_text: "{{ lookup('ansible.builtin.file', raftpi_web_tokens, rstrip=false) if raftpi_has_token_file else '' }}"
 raftpi_published_hash: >-
-  {{ (lookup('ansible.builtin.template', 'members.toml.j2') ~ lookup('ansible.builtin.template', 'trusted.toml.j2'))
-  | hash('sha256') }}
+  {{ (lookup('ansible.builtin.template', 'members.toml.j2') ~ lookup('ansible.builtin.template', 'trusted.toml.j2')
+  ~ raftpi_rights_text) | hash('sha256') }}
 raftpi_needs_peer_restart: "{{ raftpi_has_new_identity and raftpi_own_member | raftpi_needs_peer_restart(ansible_play_hosts, hostvars) }}"
 raftpi_core_settings:
   node:
@@ -42,7 +47,9 @@ raftpi_key_files: [/etc/raftpi/keys/node.key, /etc/raftpi/client.key]
 # Whether this run gives the board new keys, or continues a run that has begun it.
 raftpi_has_next_keys: >-
   {{ raftpi_survey.node_key not in ['', raftpi_node_public] or raftpi_survey.client_key not in ['', raftpi_client_public] }}
-raftpi_web_all_settings: "{{ {'listen': raftpi_web_listen} | combine({'tokens': raftpi_web_tokens_path} if raftpi_web_tokens else {}, raftpi_web_settings) }}"
+raftpi_web_all_settings: >-
+  {{ {'listen': raftpi_web_listen} | combine({'tokens': raftpi_web_tokens_path} if raftpi_web_tokens else {}, raftpi_web_settings)
+  | raftpi_with_origins(raftpi_granted_rights.origins | default([])) }}
 raftpi_web_tokens_path: /etc/raftpi/web-tokens.toml
 raftpi_settings: "{{ raftpi_core_settings | combine(raftpi_extra_settings, recursive=true) }}"
 

@@ -1,0 +1,21 @@
+---
+- name: Determine which rights the inventory and the boards have
+  ansible.builtin.set_fact:
+    raftpi_wanted_rights: "{{ raftpi_listed_clients | raftpi_wanted_rights(raftpi_tokens_text, raftpi_web_settings if raftpi_web | bool else {}) }}"
+
+- name: Check that the rights can be installed
+  ansible.builtin.assert:
+    that: raftpi_rights_errors == []
+    fail_msg: "Nothing was installed. {{ raftpi_rights_errors | join('. ') }}"
+    quiet: true
+  vars:
+    raftpi_rights_errors: >-
+      {{ raftpi_wanted_rights | raftpi_rights_errors(raftpi_surveys, raftpi_listed_clients, raftpi_release_knows_rights,
+      raftpi_insecure_network | bool) }}
+
+- name: Print who loses access
+  ansible.builtin.debug:
+    msg: "Not in the inventory, and so deleted on {{ inventory_hostname }}: {{ raftpi_lost_access | join(', ') }}"
+  vars:
+    raftpi_lost_access: "{{ raftpi_survey | raftpi_lost_access(raftpi_wanted_rights, raftpi_listed_clients, raftpi_has_token_file) }}"
+  when: raftpi_lost_access != []

@@ -1,0 +1,37 @@
+---
+# This runs twice, each time before publish_members.yml, which lets the daemon read the file. First
+# it only takes rights away. New ones come at the end, when no board can fall back to its old release.
+- name: Determine which rights the board gets now
+  ansible.builtin.set_fact:
+    raftpi_granted_rights: >-
+      {{ raftpi_wanted_rights | raftpi_granted_rights(raftpi_surveys, inventory_hostname,
+      groups['raftpi'] + [none] * raftpi_unlisted_members | length, raftpi_is_last_step | default(false)) }}
+
+- name: Install the keys with rights
+  ansible.builtin.copy:
+    content: "{{ raftpi_rights_text }}"
+    dest: /etc/raftpi/rights.toml
+    owner: root
+    group: root
+    mode: "0644"
+  when: raftpi_granted_rights.clients != []
+  register: raftpi_written_rights
+
+- name: Delete the last keys with rights
+  ansible.builtin.file:
+    path: /etc/raftpi/rights.toml
+    state: absent
+  when:
+    - raftpi_granted_rights.clients == [] and raftpi_survey.rights.has_file
+    - not raftpi_survey | raftpi_keeps_rights_file(raftpi_wanted_rights, raftpi_listed_clients)
+  register: raftpi_deleted_rights
+
+# The gateway notices a new file by itself.
+- name: Copy the tokens for the gateway
+  ansible.builtin.copy:
+    content: "{{ raftpi_granted_rights.tokens | raftpi_tokens_text(raftpi_tokens_text) }}"
+    dest: "{{ raftpi_web_tokens_path }}"
+    owner: root
+    group: raftpi
+    mode: "0640"
+  when: raftpi_has_token_file
