@@ -45,8 +45,8 @@ LEFT_OUT = (
     "verification/search",
     "web/static",
 )
-# Tools of the standard library for a terminal. They would make the first visit longer.
-UNUSED_LIBRARY = ("_pyrepl/", "doctest.py", "pdb.py", "pydoc.py", "unittest/")
+# Parts of the standard library that nothing here uses. They would make the first visit longer.
+UNUSED_LIBRARY = ("_pyrepl/", "doctest.py", "pdb.py", "pydoc.py", "unittest/", "xml/", "xmlrpc/")
 # The modules of a node and of the gateway. The snapshot contains them and all that they import.
 MAIN_MODULES = ("playground.python.board", "playground.python.gateway")
 ZIP_DATE = (1980, 1, 1, 0, 0, 0)
