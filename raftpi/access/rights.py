@@ -116,11 +116,11 @@ class Rights:
             case LockIsHeld():
                 self.check_read(message.name)
             case Transaction():
-                self._check_any_write()
-                for condition in message.conditions:
-                    self.check(condition)
                 for operation in message.operations:
                     self.check(operation)
+                for condition in message.conditions:
+                    self.check(condition)
+                self._check_any_write()  # last, because its refusal has no name
             case EndLease():
                 self._check_any_write()
             case _:

@@ -4,6 +4,7 @@ import pytest
 
 from raftpi.access.rights import rights_from
 from raftpi.command import Get, Put
+from raftpi.coordination import Transaction
 from raftpi.errors import PermissionDenied, UsageError
 
 SENSOR = rights_from("the key sensor", ["set-points/"], ["sensors/attic/"])
@@ -22,6 +23,15 @@ def test_write_includes_read_but_not_the_other_way() -> None:
     SENSOR.check(Get(key=b"set-points/a"))
     with pytest.raises(PermissionDenied, match=r"has no right to write 'set-points/\\n'$"):
         SENSOR.check(Put(key=b"set-points/\n", value=b""))
+
+
+def test_a_key_that_only_reads_is_told_the_key_of_a_transaction() -> None:
+    reader = rights_from("the key panel", ["set-points/"], [])
+    put = Put(key=b"set-points/a", value=b"")
+    with pytest.raises(PermissionDenied, match=r"has no right to write 'set-points/a'$"):
+        reader.check(Transaction(operations=(put,), ttl_ms=9_000))
+    with pytest.raises(PermissionDenied, match=r"has no right to write$"):
+        reader.check(Transaction(ttl_ms=9_000))
 
 
 def test_the_refusal_of_a_lease_names_no_key_that_may_not_be_read() -> None:
