@@ -295,6 +295,10 @@ class Node:
             if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
                 self._leases.describe(request, query)
 
+    def reject_as_overloaded(self, request: object, now_us: int) -> None:
+        """Reject a request for now, because too many others wait."""
+        self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+
     def lease_names(self, lease: int) -> Iterator[bytes] | None:
         """Return the names of all keys and locks of a lease, or None if no client can use it.
 
@@ -321,7 +325,7 @@ class Node:
         The answer is a `QueryAnswered` whose index is the revision up to which it is complete.
         """
         if self.watches.is_full:
-            self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+            self.reject_as_overloaded(request, now_us)
         elif not self._requests.reject_without_data(request, now_us):
             self.watches.add(request, watch, wait_us, now_us)
 
@@ -331,7 +335,7 @@ class Node:
         The answer is a `QueryAnswered` whose index is the revision of the state.
         """
         if self.watches.is_full:
-            self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+            self.reject_as_overloaded(request, now_us)
         elif not self._requests.reject_without_data(request, now_us):
             self.watches.read(request, read, now_us)
 

@@ -26,6 +26,7 @@ from raftpi.coordination import (
 )
 from raftpi.errors import PermissionDenied, ProtocolError
 from raftpi.kv.validation import parse_puts
+from raftpi.node.client_requests import WAITING_LIMIT_BYTES, WAITING_LIMIT_COUNT
 from raftpi.node.interfaces import (
     NotLeader,
     OutcomeUnknown,
@@ -67,7 +68,7 @@ class RightsGuard:
         self.has_more = False
         self._node = node
         self._deny = deny
-        self._reading_count = 0
+        self._reading_count = self._reading_bytes = 0
         self._read: list[_LeaseUse] = []
         self._outcomes: list[RequestOutcome] = []
 
@@ -123,6 +124,7 @@ class RightsGuard:
                 found.append(outcome)
                 continue
             self._reading_count -= 1
+            self._reading_bytes -= len(use.command or b"")
             if isinstance(outcome, QueryAnswered):
                 self._read.append(use)
                 self.has_more = True
@@ -159,7 +161,12 @@ class RightsGuard:
             self._add(QueryAnswered(use.request, self._node.applied_index, body))
 
     def _read_lease(self, use: _LeaseUse, now_us: int) -> None:
+        # The node does not know these commands yet, so its own limits do not count them.
+        if self._reading_count >= WAITING_LIMIT_COUNT or self._reading_bytes >= WAITING_LIMIT_BYTES:
+            self._node.reject_as_overloaded(use.request, now_us)
+            return
         self._reading_count += 1
+        self._reading_bytes += len(use.command or b"")
         self.is_waiting = True
         self._node.ask([(use, pack_lease_query(DescribeLease(lease=use.lease)))], now_us)
 

@@ -21,6 +21,8 @@ from raftpi.command import (
     pack_query,
     unpack_listing,
 )
+from raftpi.formats import fixed_texts
+from raftpi.node import rights_guard
 from raftpi.transport import client_protocol as cp
 from tests.daemon.test_client_api import Front
 from tests.node.coordination import new_cluster
@@ -132,11 +134,14 @@ class Leader(Front):
         return self.reply()
 
     def reply(self) -> cp.Reply:
+        [reply] = self.replies()
+        return reply
+
+    def replies(self) -> list[cp.Reply]:
         while True:
             outcomes, self.board.outcomes = self.board.outcomes, []
             if replies := self.handler.take_replies(outcomes):
-                [(_, frame)] = replies[self.socket]
-                return cp.unpack_reply(frame)
+                return [cp.unpack_reply(frame) for _, frame in replies[self.socket]]
             if self.handler.guard.has_more:
                 self.handler.guard.resume(self.cluster.now_us)
                 self.cluster.advance(self.board)
@@ -259,6 +264,22 @@ def test_the_repeated_end_of_a_lease_gets_its_stored_result(leader: Leader) -> N
     frame = leader.frame(co.EndLease(lease=leader.grant(b"in/a")))
     first, second = leader.ask("write", frame), leader.ask("write", frame)
     assert co.unpack_extended_result(second.body) == co.Changed(revision=first.index, count=1)
+
+
+@pytest.mark.parametrize(("limit", "value"), [("COUNT", 2), ("BYTES", 1_500)])
+def test_what_waits_for_the_check_of_a_lease_is_limited(
+    leader: Leader, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+) -> None:
+    monkeypatch.setattr(rights_guard, f"WAITING_LIMIT_{limit}", value)
+    put = co.Transaction(operations=(Put(b"in/a", bytes(1_000)),), lease=leader.grant(b"in/a"))
+    for _ in range(2):  # the second time shows that all places are free again
+        frames = [(b"", leader.frame(put), KEYS["write"]) for _ in range(3)]
+        leader.handler.receive(leader.socket, frames, leader.cluster.now_us)
+        leader.cluster.advance(leader.board)
+        replies: list[cp.Reply] = []
+        while len(replies) < len(frames):
+            replies += leader.replies()
+        assert [getattr(one, "reason", "") for one in replies] == [fixed_texts.OVERLOADED, "", ""]
 
 
 def test_a_returned_watch_delivers_no_later_change(leader: Leader) -> None:
