@@ -145,30 +145,41 @@ def put(
 def delete_prefix(caller: Caller, prefix: bytes, timeout_us: int) -> Steps[int]:
     """Delete all keys with a prefix. Return how many there were."""
     until_us = caller.now_us() + timeout_us
-    count = 0
-    while True:
+    count, has_more = 0, True
+    while has_more:
         try:
-            command = Transaction(operations=(DeletePrefix(prefix=prefix),))
-            result = yield from run_command(caller, command, until_us - caller.now_us())
-        except PermissionDenied:
-            raise
-        except Refused:
-            # Perhaps there are too many keys for one transaction. Then the first of them go alone.
-            page, last = yield from list_page(caller, prefix, b"", until_us - caller.now_us())
-            if last is None and len(page) < PAGE_COUNT:
+            deleted_count, has_more = yield from _delete_part(caller, prefix, until_us)
+        except (Refused, Unavailable) as error:
+            if not count:
                 raise
-            size_bytes, operations = 0, []
-            for entry in page:
-                size_bytes += len(entry.key)
-                if size_bytes <= DELETED_BYTES:
-                    operations.append(Delete(key=entry.key))
-            command = Transaction(operations=tuple(operations))
-            result = yield from run_command(caller, command, until_us - caller.now_us())
-            assert isinstance(result, Changed)
-            count += result.count
-        else:
-            assert isinstance(result, Changed)
-            return count + result.count
+            # These two would say that nothing was changed.
+            raise Timeout(f"only the first {count} keys were deleted: {error}") from error
+        count += deleted_count
+    return count
+
+
+def _delete_part(caller: Caller, prefix: bytes, until_us: int) -> Steps[tuple[int, bool]]:
+    """Delete keys in one transaction. Return how many, and whether there may be more."""
+    has_more = False
+    try:
+        command = Transaction(operations=(DeletePrefix(prefix=prefix),))
+        result = yield from run_command(caller, command, until_us - caller.now_us())
+    except PermissionDenied:
+        raise
+    except Refused:
+        # Perhaps there are too many keys for one transaction. Then the first of them go alone.
+        page, last = yield from list_page(caller, prefix, b"", until_us - caller.now_us())
+        if last is None and len(page) < PAGE_COUNT:
+            raise
+        size_bytes, operations = 0, []
+        for entry in page:
+            size_bytes += len(entry.key)
+            if size_bytes <= DELETED_BYTES:
+                operations.append(Delete(key=entry.key))
+        command, has_more = Transaction(operations=tuple(operations)), True
+        result = yield from run_command(caller, command, until_us - caller.now_us())
+    assert isinstance(result, Changed)
+    return result.count, has_more
 
 
 def renew(caller: Caller, lease: int, timeout_us: int) -> Steps[None]:

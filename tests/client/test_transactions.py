@@ -15,7 +15,8 @@ from raftpi.coordination import (
     NoLease,
     Transaction,
 )
-from raftpi.errors import LeaseLost, Refused, UsageError
+from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, UsageError
+from raftpi.transport.client_protocol import CommandRequest, RejectedReply
 from tests.client.fake_node import FakeCluster
 
 
@@ -83,6 +84,24 @@ def test_any_number_of_keys_is_deleted_by_prefix(
     client.put("other", "v")
     assert client.delete_prefix("k") == count
     assert [entry.key for entry in client.list()] == [b"other"]
+
+
+def test_a_deletion_that_is_denied_halfway_says_what_was_deleted(
+    cluster: FakeCluster, client: Client
+) -> None:
+    def deny_after_the_first_part(_node, request):
+        if isinstance(request, CommandRequest) and len(cluster.applied) >= before + 2:
+            return RejectedReply(request_id=request.request_id, reason="no", is_denied=True)
+        return None
+
+    cluster.fill(TRANSACTION_COUNT + 1)
+    before = len(cluster.applied)
+    cluster.nodes[1].script = deny_after_the_first_part
+    with pytest.raises(Timeout, match=f"only the first {TRANSACTION_COUNT} keys were deleted: no"):
+        client.delete_prefix("k")
+    with pytest.raises(PermissionDenied):
+        client.delete_prefix("k")
+    assert len(client.list()) == 1
 
 
 def test_gateways_can_send_commands_and_renewals(cluster: FakeCluster, client: Client) -> None:
