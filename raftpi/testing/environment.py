@@ -1,8 +1,7 @@
 """Keep the program under test away from the real cluster of its user."""
 
 import gc
-from collections.abc import Iterator
-from contextlib import contextmanager
+import os
 
 import pytest
 
@@ -11,15 +10,15 @@ from raftpi.client.pool import ConnectionPool
 from raftpi.testing.nodes import Nodes
 
 
-@contextmanager
-def directed_to(nodes: Nodes) -> Iterator[None]:
-    """Let `Client()` and the command `raftpi` find these nodes, also in child processes."""
-    with pytest.MonkeyPatch.context() as patch:
-        # `find_cluster` prefers this to all files.
-        patch.setenv("RAFTPI_ENDPOINTS", nodes.endpoints)
-        patch.setenv("RAFTPI_DIR", str(nodes.local.directory))
-        patch.delenv("RAFTPI_KEY", raising=False)
-        yield
+def direct_to(nodes: Nodes) -> None:
+    """Let `Client()` and the command `raftpi` find these nodes, also in child processes.
+
+    This is never undone, because threads and `atexit` handlers of the program outlive the tests.
+    """
+    # `find_cluster` prefers this to all files.
+    os.environ["RAFTPI_ENDPOINTS"] = nodes.endpoints
+    os.environ["RAFTPI_DIR"] = str(nodes.local.directory)
+    os.environ.pop("RAFTPI_KEY", None)
 
 
 def refuse_open_clients() -> None:
@@ -30,7 +29,6 @@ def refuse_open_clients() -> None:
         if type(thing) in (ConnectionPool, AsyncPool) and not thing.is_closed:
             pytest.fail(
                 "a raftpi client was created before the test cluster, so it may write to a real "
-                "one. Create it in a function that the test calls, not when a module is imported; "
-                "let every test that creates one use the fixture raftpi_cluster",
+                "one. Create it in a function that the test calls, not when a module is imported",
                 pytrace=False,
             )

@@ -82,3 +82,38 @@ def test_the_nodes_end_with_pytest(start_pytest, number) -> None:
     for handle in handles:
         assert select.select([handle], [], [], 30)[0]
         os.close(handle)
+
+
+OWN_FIXTURES = """
+import atexit, os, pytest
+from raftpi.client import Client
+
+atexit.register(lambda: print("at exit", os.environ["RAFTPI_ENDPOINTS"]))
+
+def put(key):
+    with Client(timeout_s=20) as client:
+        client.put(key, "1")
+
+@pytest.fixture(scope="session", autouse=True)
+def around_all():
+    put("before")
+    yield
+    put("after")
+
+@pytest.fixture
+def seeded():
+    put("seed")
+
+def test_forgot_the_fixture():
+    put("forgot")
+
+def test_seeded(seeded, raftpi_client):
+    assert [entry.key for entry in raftpi_client.list()] == [b"seed"]
+"""
+
+
+@pytest.mark.slow
+def test_the_users_fixtures_reach_the_test_cluster_in_any_order_and_scope(run_pytest) -> None:
+    output = run_pytest(OWN_FIXTURES, RAFTPI_ENDPOINTS="127.0.0.1:1")
+    assert " 2 passed in " in output, output
+    assert re.search(r"at exit 127.0.0.1:\d\d+,", output), output
