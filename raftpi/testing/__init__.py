@@ -27,7 +27,7 @@ def __getattr__(name: str) -> object:
     return Cluster
 
 
-# The automatic fixtures of a plugin are set up before all others of their scope, and end after them.
+# The automatic fixtures of a plugin begin before all others of their scope, and end after them.
 @pytest.fixture(scope="session", autouse=True)
 def _raftpi_nodes_first(request: pytest.FixtureRequest) -> None:
     """Keep all tests and fixtures away from the real cluster, if any test wants a test cluster."""
