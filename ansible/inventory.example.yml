@@ -86,7 +86,8 @@ raftpi:
     #   - name: anna
     #     role: admin        # ordinary may not transfer leadership, change members or inject faults
     #     public: "…40 characters…"
-    #   - name: attic        # rights in place of a role: only keys that begin with these prefixes
+    #   - name: attic
+    #     role: limited      # only keys that begin with these prefixes
     #     write: ["sensors/attic/"]
     #     read: ["set-points/"]
     #     public: "…40 characters…"

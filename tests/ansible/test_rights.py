@@ -23,6 +23,8 @@ release = load("filter_plugins/raftpi_release.py")
 
 KEY = {"name": "attic", "public": "a" * 40}
 SENSOR = KEY | {"read": ["set-points/"], "write": ["sensors/attic/"]}
+# The same in the inventory.
+LIMITED = {"role": "limited"}
 ADMIN_TOKEN = {"name": "anna", "role": "admin", "sha256": "1" * 64}
 TOKEN = {"name": "panel", "role": "limited", "sha256": "2" * 64, "read": ["a/"], "write": ["b/"]}
 ORIGIN = "http://panel.local"
@@ -46,7 +48,9 @@ def granted(wanted: dict[str, Any], *boards: dict[str, Any], is_last: bool) -> d
 @pytest.mark.parametrize(
     ("fields", "cause"),
     [
-        ({"role": "ordinary", "read": ["a"]}, "a role and rights"),
+        ({"role": "ordinary", "read": ["a"]}, "need role: limited"),
+        ({"role": None, "read": ["a"]}, "need role: limited"),
+        ({}, "needs read or write"),
         ({"write": "sensors/"}, "must be a list"),
         ({"write": None}, "must be a list"),
         ({"read": [8]}, "in quotes"),
@@ -55,14 +59,23 @@ def granted(wanted: dict[str, Any], *boards: dict[str, Any], is_last: bool) -> d
         ({"read": ["sensors/#"]}, "not patterns"),
         ({"read": ["sensors/{{ room }}"]}, "no templates"),
         ({"read": ["a"], "comment": "x"}, "comment is unknown"),
-        *(({typo: ["a"]}, "is unknown") for typo in ("wirte", "Read", "may_write", "rights")),
+        *(
+            ({"read": [], typo: ["a"]}, "is unknown")
+            for typo in ("wirte", "Read", "may_write", "rights")
+        ),
         ({"read": ["a"], "name": "an attic"}, "a name has"),
         ({"read": ["a"], "public": "the printed text"}, "40 characters"),
     ],
 )
 def test_mistakes_are_refused(fields: dict[str, Any], cause: str) -> None:
     with pytest.raises(ValueError, match=cause):
-        plugin.wanted_rights([KEY | fields])
+        plugin.wanted_rights([KEY | LIMITED | fields])
+
+
+@pytest.mark.parametrize("field", ["read", "wirte", "Read", "may_write", "rights"])
+def test_rights_without_the_role_do_not_make_an_ordinary_key(field: str) -> None:
+    with pytest.raises(ValueError, match=r"need role: limited|is unknown"):
+        plugin.wanted_rights([KEY | {field: ["a"]}])
 
 
 @pytest.mark.slow
@@ -70,14 +83,14 @@ def test_mistakes_are_refused(fields: dict[str, Any], cause: str) -> None:
 def test_ansible_does_not_shorten_a_prefix_with_an_empty_variable(
     ansible: Run, tmp_path: Path
 ) -> None:
-    clients = [KEY | {"write": ["sensors/{{ room }}"]}]
+    clients = [KEY | LIMITED | {"write": ["sensors/{{ room }}"]}]
     printed = run_tasks(ansible, tmp_path, "check_rights", raftpi_clients=clients, room="")
     assert "write takes no templates like 'sensors/{{ room }}'" in printed
 
 
 def test_a_name_has_either_a_role_or_rights() -> None:
     with pytest.raises(ValueError, match="no other entry"):
-        plugin.wanted_rights([SENSOR, {"name": "attic", "public": "b" * 40}])
+        plugin.wanted_rights([SENSOR | LIMITED, {"name": "attic", "public": "b" * 40}])
 
 
 def test_keys_with_a_role_may_have_notes_as_before() -> None:
@@ -93,9 +106,10 @@ def test_a_prefix_reaches_the_node_unchanged_or_both_refuse_it(prefix: str) -> N
         expected = rights_from("the key attic", [], [prefix])
     except UsageError:
         with pytest.raises(ValueError, match="attic: write"):
-            plugin.wanted_rights([KEY | {"write": [prefix]}])
+            plugin.wanted_rights([KEY | LIMITED | {"write": [prefix]}])
     else:
-        text = plugin.rights_text(plugin.wanted_rights([KEY | {"write": [prefix]}])["clients"])
+        wanted = plugin.wanted_rights([KEY | LIMITED | {"write": [prefix]}])
+        text = plugin.rights_text(wanted["clients"])
         assert parse_rights(text, "rights.toml") == {KEY["public"]: expected}
 
 
@@ -107,7 +121,7 @@ def test_public_keys_are_judged_as_the_node_does(text: str) -> None:
 def test_a_key_with_rights_is_not_in_trusted_toml_and_is_no_key_of_another() -> None:
     hostvars = {f"h{n}": reported(n) for n in (1, 2, 3)}
     for rights in ({"read": ["a"]}, {"write": []}):
-        clients = trusted(MEMBERS, hostvars, [KEY | rights])["clients"]
+        clients = trusted(MEMBERS, hostvars, [KEY | LIMITED | rights])["clients"]
         assert [client["name"] for client in clients] == ["pi1", "pi2", "pi3"]
     with pytest.raises(ValueError, match="the same key"):
         trusted(MEMBERS, hostvars, [SENSOR | {"public": "client2"}])

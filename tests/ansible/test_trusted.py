@@ -114,7 +114,7 @@ def test_clients_are_ordinary_by_default() -> None:
 @pytest.mark.parametrize(
     ("client", "text"),
     [
-        ({"name": "anna", "role": "boss", "public": "x"}, "must be admin or ordinary"),
+        ({"name": "anna", "role": "boss", "public": "x"}, "admin, ordinary or limited"),
         ({"name": "pi1", "public": "x"}, "the name of a board"),
         ({"name": "anna", "public": "node2"}, "node 2 and client anna have the same key"),
     ],

@@ -79,7 +79,8 @@ class Deployment:
     def add_sensor(self) -> None:
         """Add a key and a token with rights, and an origin, to the first inventory."""
         rights = {"read": ["set-points/"], "write": ["sensors/attic/"]}
-        self._clients.append({"name": "sensor", "public": _new_key(self.sensor_key)} | rights)
+        key = {"name": "sensor", "role": "limited", "public": _new_key(self.sensor_key)}
+        self._clients.append(key | rights)
         tokens = self._directory / "tokens.toml"
         self.tokens["limited"] = add_token(tokens, "sensor", "limited", **rights)
         self._variables["raftpi_web_settings"] = {"origins": [ORIGIN]}

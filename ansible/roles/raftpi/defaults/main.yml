@@ -25,8 +25,8 @@ raftpi_extra_settings: {}
 # --- access ---
 # Clients on other computers: [{name: anna, role: admin, public: "..."}]. `raftpi keys new
 # anna.key` creates a key and prints its public part. Clients with the role `ordinary` may not
-# transfer leadership, change members or inject faults. In place of a role, a key may have lists of
-# prefixes: {name: attic, public: "...", write: [sensors/attic/], read: [set-points/]}.
+# transfer leadership, change members or inject faults. The role `limited` has lists of prefixes:
+# {name: attic, role: limited, public: "...", write: [sensors/attic/], read: [set-points/]}.
 raftpi_clients: []
 # Users on the boards that are added to the group raftpi. They need no key there.
 raftpi_people: []

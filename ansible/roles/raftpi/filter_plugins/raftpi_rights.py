@@ -43,17 +43,20 @@ def wanted_rights(clients, tokens_text="", web_settings=None):
 
 
 def _client(client):
-    """Return the table for rights.toml, or None for a key with a role."""
+    """Return the table for rights.toml, or None for a key without rights."""
     if not isinstance(client, Mapping) or not {"name", "public"} <= set(client):
         raise ValueError("raftpi_clients: every entry needs a name and a public key")
     where = f"raftpi_clients: {client['name']}"
     has_rights = any(right in client for right in RIGHTS)
-    if has_rights and "role" in client:
-        raise ValueError(f"{where} has a role and rights: delete role, or read and write")
+    # The playbook of 0.1.0 ignores read and write, but refuses this role.
+    if has_rights and client.get("role") != LIMITED:
+        raise ValueError(f"{where}: read and write need role: {LIMITED}")
+    if client.get("role") == LIMITED and not has_rights:
+        raise ValueError(f"{where}: the role {LIMITED} needs read or write")
     for field in map(str, set(client) - {"name", "public", "role", *RIGHTS}):
         # Without a role and without rights, a key may read and write everything.
         if has_rights or ("role" not in client and _looks_like_a_right(field.lower())):
-            raise ValueError(f"{where}: {field} is unknown: write read and write, or a role")
+            raise ValueError(f"{where}: {field} is unknown: rights are read and write")
     if not has_rights:
         return None
     name, public = str(client["name"]), str(client["public"]).strip()

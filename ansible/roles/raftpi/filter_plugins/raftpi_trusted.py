@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-ROLES = ("admin", "ordinary")
+ROLES = ("admin", "ordinary", "limited")
 
 
 def trusted(members, hostvars, clients, left=(), keeps_old=True):
@@ -53,7 +53,7 @@ def trusted(members, hostvars, clients, left=(), keeps_old=True):
     result["clients"] += [
         row
         for row, client in zip(rows, clients, strict=True)
-        if "read" not in client and "write" not in client
+        if row["role"] != "limited" and "read" not in client and "write" not in client
     ]
     return result
 
@@ -92,7 +92,7 @@ def _client(client, members):
     row = {"name": str(client["name"]), "role": str(client.get("role", "ordinary"))}
     if row["role"] not in ROLES:
         raise ValueError(
-            f"raftpi_clients: the role of {row['name']} must be admin or ordinary, "
+            f"raftpi_clients: the role of {row['name']} must be admin, ordinary or limited, "
             f"not {row['role']!r}"
         )
     if row["name"] in [member["name"] for member in members]:
