@@ -7,7 +7,6 @@ import hmac
 import json
 import os
 import secrets
-import tomllib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -19,9 +18,11 @@ from raftpi.access.rights import Rights, rights_from
 from raftpi.config.schema import NAME_PATTERN
 from raftpi.errors import KeyProblem, UsageError
 from raftpi.system.durable_file import replace_file
+from raftpi.transport.keys import find_tables, parse_document, suggestion
 
 # 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
 ADMIN, READ, LIMITED = "admin", "read", "limited"
+_SETTINGS = ("name", "role", "sha256", "read", "write")
 HEAD = """# Who may use this board's HTTP gateway. `raftpi web-token` writes this file.
 # Only hashes are stored. To revoke a token, delete its table. Changes apply at once.
 """
@@ -90,17 +91,15 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
                     f"{path}: other users can write to this file, and so give themselves access: "
                     f"chmod 640 {path}"
                 )
-            document = tomllib.load(file)
+            text = file.read().decode("utf-8-sig")
     except FileNotFoundError as error:
         raise KeyProblem(f"{path}: no such file; create it with: raftpi web-token NAME") from error
     except OSError as error:
         raise KeyProblem(f"{path}: cannot read the file: {error.strerror}") from error
-    except (ValueError, RecursionError) as error:
-        raise KeyProblem(f"{path} is not valid TOML: {error}") from error
-    tables = document.pop("token", [])
-    if document or not isinstance(tables, list):
-        raise KeyProblem(f"{path}: the file may only contain [[token]] tables")
-    return tuple(_token(path, table) for table in tables)
+    except UnicodeDecodeError as error:
+        raise KeyProblem(f"{path}: not UTF-8; save the file as UTF-8") from error
+    tables = find_tables(parse_document(text, str(path), ("token",)), "token", text, str(path))
+    return tuple(_token(where, table) for where, table in tables)
 
 
 def add_token(
@@ -167,7 +166,13 @@ def file_version(path: Path) -> tuple[int, int] | None:
     return status.st_ino, status.st_mtime_ns
 
 
-def _token(path: Path, table: object) -> Token:
+def _token(where: str, table: object) -> Token:
+    if isinstance(table, dict):
+        if isinstance(name := table.get("name"), str) and NAME_PATTERN.fullmatch(name):
+            where += f", the token {name}"
+        for one in table:
+            if one not in _SETTINGS:
+                raise KeyProblem(f"{where}: {one}: unknown setting{suggestion(one, _SETTINGS)}")
     match table:
         case {"name": str(name), "role": str(role), "sha256": str(digest), **rest}:
             read: Any = rest.pop("read", []) if role == LIMITED else []
@@ -178,12 +183,12 @@ def _token(path: Path, table: object) -> Token:
                 try:
                     rights_from(name, read, write)
                 except UsageError as error:
-                    raise KeyProblem(f"{path}: the token {name}: {error}") from None
+                    raise KeyProblem(f"{where}: {error}") from None
                 return Token(
                     name=name, role=role, sha256=digest, read=tuple(read), write=tuple(write)
                 )
     raise KeyProblem(
-        f'{path}: every [[token]] needs a name, a role ("admin", "read" or "limited") and a '
+        f'{where}: every [[token]] needs a name, a role ("admin", "read" or "limited") and a '
         'sha256, and nothing else but `read` and `write` for "limited": create it with: '
         "raftpi web-token NAME"
     )

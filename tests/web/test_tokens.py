@@ -95,12 +95,13 @@ HASH = "0" * 64
         (f"[[token]]\nname = 'a'\nrole = 'admin'\nsha256 = '{HASH}'\nwrite = []", "every"),
         (f"[[token]]\nname = 'a'\nrole = 'limited'\nsha256 = '{HASH}'\nread = 'a/'", "a list"),
         (f"[[token]]\nname = 'a'\nrole = 'limited'\nsha256 = '{HASH}'\nwrite = ['']", "empty"),
-        ("token = 1", "only contain \\[\\[token\\]\\] tables"),
-        ("[[client]]\nname = 'a'", "only contain \\[\\[token\\]\\] tables"),
+        ("token = 1", "two brackets"),
+        ("[[client]]\nname = 'a'", "client: unknown setting"),
         ("[[token]]\nname = 'a'\nrole = 'admin'", "every \\[\\[token\\]\\] needs"),
         (f"[[token]]\nname = 'a'\nrole = 'root'\nsha256 = '{HASH}'", "every"),
         (f"[[token]]\nname = 'a'\nrole = 'read'\nsha256 = '{HASH[1:]}'", "every"),
-        (f"[[token]]\nname = 'a'\nrole = 'read'\nsha256 = '{HASH}'\nuntil = 1", "every"),
+        (f"[[token]]\nname = 'a'\nrole = 'read'\nsha256 = '{HASH}'\nuntil = 1", "until: unknown"),
+        ("\n[[token]]\nname = 'a'\nwirte = []", ":2: .* the token a: wirte: .* did you mean write"),
         (f"[[token]]\nname = '\"'\nrole = 'read'\nsha256 = '{HASH}'", "every"),
     ],
 )
@@ -121,3 +122,9 @@ def test_a_file_that_others_can_write_to_is_rejected(path: Path) -> None:
 def test_a_missing_file_is_reported_with_the_command_that_creates_it(path: Path) -> None:
     with pytest.raises(KeyProblem, match="raftpi web-token"):
         Tokens(path, fail)
+
+
+def test_a_byte_order_mark_is_ignored(path: Path) -> None:
+    add_token(path, "anna", "read")
+    path.write_text(path.read_text(), encoding="utf-8-sig")
+    assert [token.name for token in read_tokens(path)] == ["anna"]
