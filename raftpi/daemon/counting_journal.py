@@ -2,7 +2,8 @@
 
 import logging
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from raftpi.system import clock
@@ -22,10 +23,15 @@ PAUSES = (
 QUIET_US = 600_000_000
 # A limit for memory.
 KIND_LIMIT_COUNT = 100
+# A client chooses what the lines about it say. So only this many kinds are listed for each client,
+# and a kind keeps its place until it has not happened for an hour. The others are counted together.
+CLIENT_LIMIT_COUNT = 10
+CLIENT_QUIET_US = 3_600_000_000
 
 # Events that differ only in these are of one kind: terms, indexes, addresses and replica ids, but
 # not the number in a name such as "pi2".
 _NUMBER = re.compile(r"(?<![\w-])(?:[0-9a-f]{16}|\d+)\b")
+_DIGITS = re.compile(r"\d+")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -41,6 +47,7 @@ class _Kind:
     pause: int = 0
     waiting_count: int = 0
     was_counted: bool = False
+    has_other_names: bool = False
 
     @property
     def due_us(self) -> int:
@@ -71,8 +78,21 @@ class CountingJournal(Journal):
         """Create a journal as `Journal` does. `now_us` returns the time in microseconds."""
         super().__init__(name=name, level=level, handler=handler)
         self._now_us = now_us
-        # By the level and the text without numbers. The kind with the oldest last event is first.
-        self._kinds: dict[tuple[int, str], _Kind] = {}
+        # By the level, the client or "", and the text without numbers. The kind with the oldest
+        # last event is first.
+        self._kinds: dict[tuple[int, str, str], _Kind] = {}
+        # By client: the texts without numbers that are listed, and when each has last happened.
+        self._listed_us: dict[str, dict[str, int]] = {}
+        self._is_counting = True
+
+    @contextmanager
+    def uncounted(self) -> Iterator[None]:
+        """Write every line of this block at once, as the answer to an administrator."""
+        self._is_counting = False
+        try:
+            yield
+        finally:
+            self._is_counting = True
 
     def write_counts(self) -> None:
         """Write how often events have repeated, and which ones have ended, where that is due."""
@@ -97,14 +117,21 @@ class CountingJournal(Journal):
     def write(self, line: JournalLine) -> None:
         """Write the line, or count it if its kind was written a short time ago."""
         self.write_counts()
+        if not self._is_counting:
+            super().write(line)
+            return
         now_us = self._now_us()
-        # A client chooses what the lines about it say, so they are all of one kind.
-        client = line.fields.get("RAFT_CLIENT")
-        key = (line.level, str(client) if client else _NUMBER.sub("0", line.text))
+        client = str(line.fields.get("RAFT_CLIENT", ""))
+        pattern = (_DIGITS if client else _NUMBER).sub("0", line.text)
+        if client and not self._is_listed(client, pattern, now_us):
+            pattern = f"denies other requests of {client}, which are too many to list"
+            line = replace(line, text=pattern)
+        key = (line.level, client, pattern)
         kind = self._kinds.pop(key, None)
         if kind is None:
-            if len(self._kinds) == KIND_LIMIT_COUNT:
-                self._write_more(self._kinds.pop(next(iter(self._kinds))))
+            own = [one for one in self._kinds if not one[1]]  # clients have their own limit
+            if not client and len(own) == KIND_LIMIT_COUNT:
+                self._write_more(self._kinds.pop(own[0]))
             kind = _Kind(last=line, seen_us=now_us, written_us=now_us)
             super().write(line)
         elif now_us >= kind.due_us:
@@ -112,8 +139,18 @@ class CountingJournal(Journal):
             super().write(line)
         else:
             kind.waiting_count += 1
+        kind.has_other_names |= bool(client) and line.text != kind.last.text
         kind.last, kind.seen_us = line, now_us
         self._kinds[key] = kind
+
+    def _is_listed(self, client: str, pattern: str, now_us: int) -> bool:
+        """Give this kind one of the places of the client. Return False if none is free."""
+        before = self._listed_us.get(client, {})
+        listed = {one: at_us for one, at_us in before.items() if now_us < at_us + CLIENT_QUIET_US}
+        if pattern in listed or len(listed) < CLIENT_LIMIT_COUNT:
+            listed[pattern] = now_us
+        self._listed_us[client] = listed
+        return pattern in listed
 
     def _write_more(self, kind: _Kind, end: str = "") -> None:
         count = kind.waiting_count
@@ -122,5 +159,6 @@ class CountingJournal(Journal):
             self._write_last(kind, ", ".join(filter(None, (more, end))))
 
     def _write_last(self, kind: _Kind, count: str) -> None:
-        text = f"{kind.last.text} ({count})" if count else kind.last.text
+        others = ", or the same with other numbers" if kind.has_other_names else ""
+        text = f"{kind.last.text}{others} ({count})" if count else kind.last.text
         super().write(replace(kind.last, text=text))

@@ -237,8 +237,9 @@ class SocketLoop(Loop):
         """Reload the members and the trusted keys. A file with a mistake changes nothing."""
         self._reload_asked = False
         self._notifier.reloading()
-        self._reload_config()
-        self._reload_keys()
+        with self._journal.uncounted():
+            self._reload_config()
+            self._reload_keys()
         self._notifier.reloaded()
 
     def _reload_config(self) -> None:
@@ -304,8 +305,9 @@ class SocketLoop(Loop):
             self._journal.log(f"keeps the current keys: {problem}", severity="error")
             return
         names = [m.name for m in self._config.members if m.id in changed]
+        count = sum(not one.is_empty for one in self._keyring.credentials.rights.values())
         self._journal.log(
-            "has reloaded the trusted keys"
+            f"has reloaded the trusted keys; keys with rights: {count}"
             + (f"; new connections to {', '.join(names)}" if names else "")
         )
         for warning in self._keyring.warnings():

@@ -195,3 +195,35 @@ def test_a_state_that_lasts_for_a_day_takes_few_lines(state: Callable[[], Events
     lines.take()
     lines.wait(20 * MINUTE_US)
     assert all("none in the last 10 minutes" in text for text in lines.take()), "its end is told"
+
+
+def deny(lines: Lines, name: str, client: str = "a") -> None:
+    lines.journal.log(f"denies {name}", "warning", {"client": client})
+
+
+def test_a_refusal_that_repeats_hides_no_other_one_of_its_client() -> None:
+    lines = Lines()
+    for number in range(5):
+        deny(lines, f"k{number}")
+    deny(lines, "alarm")
+    lines.journal.close()
+    assert lines.take() == [
+        *("denies k0", "denies k1", "denies alarm"),
+        "denies k4, or the same with other numbers (3 more times)",
+    ]
+
+
+def test_only_ten_kinds_of_refusals_are_listed_for_a_client_in_an_hour() -> None:
+    lines = Lines()
+    clients = [f"c{number}" for number in range(12)]
+    for size in [*range(1, 31)] * 3:
+        for client in clients:
+            deny(lines, "x" * size, client)
+    assert len(lines.take()) == len(clients) * 11 * 2
+    lines.wait(30 * MINUTE_US)
+    others = "denies other requests of c0, which are too many to list"
+    assert f"{others} (58 times in the last 20 seconds)" in lines.take()
+    deny(lines, "new", "c0")
+    lines.wait(30 * MINUTE_US)
+    deny(lines, "new", "c0")
+    assert lines.take() == [others, "denies new"]
