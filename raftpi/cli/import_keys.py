@@ -1,10 +1,12 @@
 """The command `import`: writes the keys of a file into the running cluster."""
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from hashlib import blake2b
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, TYPE_CHECKING, cast
@@ -15,7 +17,7 @@ from raftpi.cli.key_spool import spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, repeatable, shown
 from raftpi.command import Delete, Put
 from raftpi.coordination import TRANSACTION_COUNT, KeyChange, Transaction
-from raftpi.errors import RaftpiError, Refused, UsageError
+from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.salvage import SeveralBackups
 
@@ -114,14 +116,14 @@ def write_differences(
     with connect(arguments) as client:
         if wanted.digests or deletes_others:
             names = prefixes if deletes_others else wanted.digests
-            common = _common_prefix(min(names), max(names))
-            read_lasting(arguments, client, statuses_with_data(client), wanted, common)
+            _compare(arguments, client, wanted, names)
         written = wanted.digests.keys() - wanted.present
         deleted = sorted(key for key in wanted.others if key.startswith(prefixes))
         deleted = deleted if deletes_others else []
         if written or deleted:
             text = f"writes {counted_keys(len(written))} of {len(wanted.digests)}"
             print_note(text + (f", and deletes {len(deleted)}" if deletes_others else ""))
+            _check_rights(client, [*wanted.digests, *deleted])
             wanted.check_sizes(client)
         writer = _KeyWriter(client)
         try:
@@ -131,9 +133,10 @@ def write_differences(
             for key in deleted:
                 writer.add(Delete(key=key))
             writer.flush()
-        except RaftpiError:
+        except RaftpiError as error:
             count = len(written) + len(deleted)
-            print_note(f"{writer.done_count} of {count} are done; run this again to continue")
+            advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"
+            print_note(f"{writer.done_count} of {count} are done{advice}")
             raise
     if arguments.json:
         same_count = len(wanted.digests) - len(written)
@@ -154,6 +157,58 @@ def write_differences(
     return 0
 
 
+def _compare(
+    arguments: "Namespace", client: "Client", wanted: "_WantedKeys", names: Collection[bytes]
+) -> None:
+    """Give `wanted` at least those keys of the cluster that begin with one of the names."""
+    statuses = statuses_with_data(client)
+
+    def read(prefix: bytes) -> None:
+        wanted.prefix = prefix
+        read_lasting(arguments, client, statuses, wanted, prefix)
+
+    try:
+        _within_rights(names, read)
+    except PermissionDenied:
+        _check_rights(client, names)  # the right to write is needed, and includes reading
+        raise
+
+
+def _within_rights(names: Iterable[bytes], use: Callable[[bytes], None]) -> None:
+    """Call `use` with prefixes that cover all names: with longer ones where it is denied.
+
+    A client does not know its rights. Raises PermissionDenied if a whole name is denied.
+    """
+    groups = [sorted(names)]
+    while groups:
+        group = groups.pop()
+        prefix = _common_prefix(group[0], group[-1])
+        try:
+            use(prefix)
+        except PermissionDenied:
+            if prefix == group[0]:
+                raise
+            parts = groupby(group, itemgetter(slice(len(prefix) + 1)))
+            groups += reversed([list(part) for _, part in parts])
+
+
+def _check_rights(client: "Client", names: Iterable[bytes]) -> None:
+    """Raise PermissionDenied unless all names may be written. This changes nothing."""
+
+    def probe(prefix: bytes) -> None:
+        if not prefix:
+            raise PermissionDenied("an empty name cannot be asked for")
+        try:
+            # Who may write a name may write all that begin with it.
+            client.submit(Delete(key=prefix, revision=NEVER))
+        except PermissionDenied as error:
+            raise PermissionDenied(f"{error}. Nothing was changed") from error
+        except Refused:
+            return  # see `check_sizes`
+
+    _within_rights(names, probe)
+
+
 def _common_prefix(first: bytes, last: bytes) -> bytes:
     """Return with what both names begin, and so all that are sorted between them."""
     pairs = enumerate(zip(first, last, strict=False))
@@ -165,7 +220,7 @@ class _WantedKeys:
     """The keys of a file with digests of their values, compared with those of the cluster.
 
     `present` are those that the cluster has with the same value, and `others` its other keys. No
-    values are kept, because all of them may not fit into memory.
+    values are kept, because all of them may not fit into memory. `prefix` is being read.
     """
 
     def __init__(self, source: KeyFile, prefixes: tuple[bytes, ...]) -> None:
@@ -173,19 +228,20 @@ class _WantedKeys:
         self.digests: dict[bytes, bytes] = {}
         self.present: set[bytes] = set()
         self.others: set[bytes] = set()
-        self._largest = Put(key=b"?", value=b"")
+        self.prefix = b""
+        self._largest: Put | None = None
         for item in source.items():
             if item.key in self.digests:
                 raise source.mistake(f"the key {shown(item.key)} is there twice")
             if item.key.startswith(prefixes):
                 self.digests[item.key] = _digest(item.value)
-                if len(item.value) >= len(self._largest.value):
+                if self._largest is None or len(item.value) >= len(self._largest.value):
                     self._largest = Put(key=item.key, value=item.value)
 
     def clear(self) -> None:
-        """Forget the keys of the cluster."""
-        self.present.clear()
-        self.others.clear()
+        """Forget the keys of the cluster that begin with `prefix`."""
+        for keys in (self.present, self.others):
+            keys.difference_update([key for key in keys if key.startswith(self.prefix)])
 
     def take(self, change: KeyChange) -> None:
         """Compare a key of the cluster. See `Client.read_node`."""
@@ -201,7 +257,9 @@ class _WantedKeys:
 
         It is asked with writes that change nothing.
         """
-        longest = max(self.digests, key=len, default=b"?")
+        if self._largest is None:
+            return
+        longest = max(self.digests, key=len)
         for probe in (Delete(key=longest, revision=NEVER), replace(self._largest, revision=NEVER)):
             try:
                 client.submit(probe)

@@ -101,7 +101,7 @@ def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: Guarde
             with pytest.raises(PermissionDenied, match="the key read has no right to write 'in/"):
                 reader.put("in/" + "x" * number, "2")
         journal = "".join(guarded.log(i) for i in guarded.nodes)
-        assert 1 <= journal.count("denies a request: the key read has no right to write") <= 6
+        assert 10 <= journal.count("denies a request: the key read has no right to write") <= 20
 
         wait_until(lambda: len(anna.status()) == 3, "all nodes run")
         watches = [client.watch("in/") for client in (writer, reader, bob, anna)]
@@ -116,6 +116,9 @@ def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: Guarde
             with pytest.raises(PermissionDenied):
                 watch.wait(timeout_s=20)
         assert "the key bob of rights.toml is also in trusted.toml" in guarded.log(1)
+        for _ in range(3):  # none of them is only counted
+            reload(guarded, write='write = ["in/x"]')
+        assert guarded.log(1).count("the trusted keys; keys with rights: 1") == 3
     with (
         Client(key=guarded.key_file("read"), timeout_s=0.5) as removed,
         pytest.raises(Unavailable),
@@ -218,3 +221,36 @@ def test_commands_work_with_just_the_right_that_they_need(
         "raftpi: the key read has no right to read all keys\n",
     )
     assert sorted(path.name for path in Path().iterdir()) == ["all.jsonl", "input"]
+
+
+def test_import_and_restore_need_only_the_right_to_write_their_keys(
+    guarded: GuardedCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def run(name: str, *words: str) -> tuple[int, str]:
+        code = main(["--key", str(guarded.key_file(name)), "--timeout", "20", *words])
+        said = capsys.readouterr()
+        return code, (said.err if code else said.out).splitlines()[-1]
+
+    def load(name: str, *keys: str) -> tuple[int, str]:
+        file = tmp_path / "lines"
+        file.write_text("".join(LINE.replace("in/line", key) for key in keys))
+        return run(name, "import", str(file))
+
+    backup = str(tmp_path / "all.jsonl")
+    with connect(guarded, "anna") as anna:
+        wait_until(lambda: len(anna.status()) == 3, "all nodes run")
+        two = 'write = ["sa/", "sb/", "t"]'
+        reload(guarded, write=two, read=two + '\nread = ["*"]')
+        assert load("write", "sa/1", "sb/1", "t") == (0, "3 keys written")
+        assert load("write", "sa/1", "sb/1", "sb/2") == (0, "1 key written")
+        for name in ("write", "read"):
+            assert load(name, "sa/long", "sc/1", "sc/2", "t") == (
+                1,
+                f"raftpi: the key {name} has no right to write 'sc/1'. Nothing was changed",
+            )
+        assert anna.get("sa/long") is None
+        assert main(["--key", str(guarded.key_file("anna")), "backup", backup]) == 0
+        for words in (["sa/", "--prefix", "sb/"], ["sb/new"]):  # the file has no key of the last
+            anna.put("sb/new", "1")
+            said = run("write", "restore", backup, "--delete", "--prefix", *words)
+            assert said == (0, "0 keys written, 1 deleted")
