@@ -136,8 +136,12 @@ def _run_program(held: "Lock", program: list[str], guard: Guard) -> int:
     if not have_ended:
         print_note("a process has not ended: it runs as another user, or waits for a disk")
     if code is None:
-        name = shown(held.name)
-        raise LockLost(f"the lock {name} was not renewed in time, so the program was ended")
+        reason = f"the lock {shown(held.name)} was not renewed in time"
+        try:
+            held.check()
+        except LockLost as loss:
+            reason = str(loss)
+        raise LockLost(f"{reason}, so the program was ended")
     return code
 
 

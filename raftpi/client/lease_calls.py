@@ -10,6 +10,7 @@ from contextlib import suppress
 from weakref import WeakSet
 
 from raftpi.client.caller import FOREVER_US, Caller, OnPending, ReplyReceived, Steps
+from raftpi.client.connection_events import EndpointLost
 from raftpi.client.debugging import debug
 from raftpi.client.key_value_calls import PAGE_COUNT, commit, list_page
 from raftpi.client.lease_rules import LeaseTrust, LockClaim
@@ -348,6 +349,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     leader confirms it, whoever that is now.
     """
     sent: dict[int, LeaseTrust] = {}
+    refusing: set[str] = set()
     while not leases.is_interrupted():
         now_us = caller.now_us()
         trusted = leases.trusted(now_us)
@@ -369,7 +371,13 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
                 caller.send(endpoint, request, now_us)
         for event in (yield min((trust.due_us for trust in trusted), default=now_us)):
             if isinstance(event, ReplyReceived) and event.reply is not None:
+                refusing.discard(event.endpoint)
                 _take_answer(caller, leases, sent, event.endpoint, event.reply)
+            elif isinstance(event, EndpointLost) and event.has_no_rights:
+                refusing.add(event.endpoint)
+        if refusing and refusing.issuperset(caller.nodes.endpoints()):
+            for trust in trusted:
+                trust.give_up("no node accepts this key any more")
 
 
 def _take_answer(
@@ -473,10 +481,14 @@ def acquire(
     each request for the lock before it is sent. Raises LockTaken, after the queue was left.
     """
     until_us, answer_us = caller.deadline_us(wait_us), caller.deadline_us(timeout_us)
+    readable = name.decode(errors="backslashreplace")
     while True:
         trust = leases.reuse(ttl_us, caller.now_us())
         if trust is None:
-            trust = yield from grant(caller, leases, ttl_us, answer_us - caller.now_us())
+            try:
+                trust = yield from grant(caller, leases, ttl_us, answer_us - caller.now_us())
+            except PermissionDenied as error:  # the request for a lease has no name
+                raise PermissionDenied(f"cannot get the lock {readable}: {error}") from error
         claim = LockClaim(name, trust, value)
         if on_claim is not None:
             on_claim(claim)
@@ -499,7 +511,6 @@ def acquire(
         if is_late:
             # Not in the background: meanwhile it could get the lock, and others would see that.
             yield from release(caller, leases, claim, ttl_us, timeout_us)
-            readable = name.decode(errors="backslashreplace")
             raise LockTaken(f"somebody else holds the lock {readable}")
         # The lease has ended, and the place in the queue is lost, too. Another one begins.
         answer_us = max(answer_us, until_us)

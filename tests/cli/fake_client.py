@@ -8,7 +8,7 @@ from typing import Self
 from raftpi.client import Committed, Entry, Offline
 from raftpi.command import CompareAndSwap, Delete, NotWritten, Operation, Put, Written
 from raftpi.coordination import ExtendedResult, KeyChange, LockState, Transaction
-from raftpi.errors import RaftpiError, Unavailable
+from raftpi.errors import LockLost, RaftpiError, Unavailable
 from raftpi.status import NodeStatus
 
 
@@ -26,6 +26,10 @@ class FakeLock:
 
     def acquire(self) -> None:
         self.left_s = self.left_when_held_s
+
+    def check(self) -> None:
+        if not self.left_s:
+            raise LockLost("the lock is lost: no right")
 
     def release(self) -> None:
         self.is_released = True

@@ -288,7 +288,7 @@ def test_after_a_pause_all_descendants_have_ended_and_the_lock_counts_as_lost(st
     wait_until(lambda: not any(map(is_running, family)), "all have ended")
     process.send_signal(signal.SIGCONT)
     assert process.wait() == 5
-    assert "was not renewed in time" in process.stderr.read()
+    assert "in time, so the program was ended" in process.stderr.read()
 
 
 @pytest.mark.parametrize(

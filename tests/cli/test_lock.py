@@ -109,6 +109,12 @@ def test_a_lock_that_is_not_renewed_ends_the_program(client: FakeClient, run: Ru
     )
 
 
+def test_the_reason_for_a_lost_lock_is_told(client: FakeClient, run: Run) -> None:
+    client.left_s = 0
+    code, _, err = run("lock", "heater", "sleep", "60")
+    assert (code, err) == (5, "raftpi: the lock is lost: no right, so the program was ended\n")
+
+
 def test_who_holds_the_lock_is_told(client: FakeClient, run: Run) -> None:
     client.lock_states = [HELD]
     assert run("lock", "heater", "true") == (
