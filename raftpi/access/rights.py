@@ -49,12 +49,13 @@ class Rights:
     """The prefixes that may be read and written. `owner` is for messages: `the key sensor`.
 
     A listing, a watch or a deletion of a prefix is checked like a name: all of it must lie within
-    one right.
+    one right. `lost_role`: the key had a role and was removed, but its connections are still open.
     """
 
     owner: str
     read: tuple[bytes, ...] = ()
     write: tuple[bytes, ...] = ()
+    lost_role: bool = False
 
     @property
     def is_empty(self) -> bool:

@@ -546,14 +546,13 @@ class _Search:
         new = [endpoint for endpoint in endpoints if endpoint not in self._asked]
         self._asked.update(new)
         self._caller.random.shuffle(new)
+        state = self._state
         for endpoint in new:
-            # The name is empty, so no change belongs to it: only the revision matters here.
-            probe = replace(
-                self._state.request(self._state.position(), 0),
-                request_id=self._caller.next_id(),
-                prefix=b"",
-                exact=True,
-            )
+            probe = replace(state.request(state.position(), 0), request_id=self._caller.next_id())
+            # A stale watch must not report that it goes on if its right is gone. Otherwise only
+            # the revision matters here: no change belongs to the empty name.
+            if not (state.is_stale and state.has_begun):
+                probe = replace(probe, prefix=b"", exact=True)
             self._waiting[probe.request_id] = endpoint
             self._caller.send(endpoint, probe, self._caller.now_us())
             who = DiscoverRequest(request_id=self._caller.next_id())

@@ -21,7 +21,7 @@ from raftpi.transport.client_socket import ClientSocket, role_by_address, role_b
 from raftpi.transport.curve import Credentials, ZapAuthenticator
 from raftpi.transport.keys import KeyPair, Trust, read_key, read_trust
 from raftpi.transport.peer_sockets import PeerSockets
-from raftpi.transport.rights_file import listed_twice, read_rights, rights_path
+from raftpi.transport.rights_file import OWNER_PREFIX, listed_twice, read_rights, rights_path
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusPublisherSocket
 
@@ -64,7 +64,11 @@ class Keyring:
             problems.append(error)
             known = tuple(one for one in trust.clients if before.trust.user_of(one.public))
             trust = replace(trust, clients=known)
-        self._use(trust, rights, before.rights)
+        roles = {
+            one.public: Rights(owner=OWNER_PREFIX + one.name, lost_role=True)
+            for one in before.trust.clients
+        }
+        self._use(trust, rights, {**before.rights, **roles})
         if problems:
             raise KeyProblem("; ".join(map(str, problems)))
 
@@ -86,7 +90,7 @@ class Keyring:
         self._rights = rights
         self._listed_twice = listed_twice(trust, rights)
         gone = {
-            public: Rights(owner=one.owner)
+            public: replace(one, read=(), write=())
             for public, one in former.items()
             if not trust.user_of(public)
         }

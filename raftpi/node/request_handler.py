@@ -188,7 +188,10 @@ class RequestHandler:
         self, caller: Caller, request: Request, rights: Rights, now_us: int
     ) -> None:
         """Handle a request of a key with rights. What is not named here is denied."""
-        if rights.is_empty:
+        if rights.lost_role and isinstance(request, WatchRequest | StateRequest):
+            # Other calls end with their timeout, but a watch has none.
+            self._deny(caller, Rights(owner=rights.owner), f"{rights.owner} is no longer trusted")
+        elif rights.is_empty:
             self._deny(caller, rights, f"{rights.owner} has no rights")
         elif isinstance(request, CommandRequest):
             self.guard.submit([(caller, request.command, rights)], now_us)
@@ -212,6 +215,8 @@ class RequestHandler:
             self._deny(caller, rights, reason)
 
     def _deny(self, caller: Any, rights: Rights, reason: str) -> None:
+        if rights.lost_role:  # it is ignored, so that the client tries the other nodes
+            return
         self._reply(caller, RejectedReply(request_id=caller[2], reason=reason, is_denied=True))
         self.on_denied(rights.owner, reason)
 

@@ -157,6 +157,8 @@ class ClientSocket:
                 standing = role_of(parts[1]) if len(parts) == 2 else None
                 if standing is not None:
                     frames.append((parts[0].bytes, parts[1].bytes, standing))
+                    if isinstance(standing, Rights) and standing.lost_role:
+                        self._untrusted_count += 1
                 elif len(parts) == 2:
                     self._untrusted_count += 1
                 else:

@@ -4,6 +4,7 @@ import asyncio
 import subprocess
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -254,3 +255,40 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
             anna.put("sb/new", "1")
             said = run("write", "restore", backup, "--delete", "--prefix", *words)
             assert said == (0, "0 keys written, 1 deleted")
+
+
+def test_removed_keys_learn_why_their_watches_and_locks_end(guarded: GuardedCluster) -> None:
+    with (
+        connect(guarded, "bob") as bob,
+        connect(guarded, "write") as writer,
+        connect(guarded, "read") as reader,
+    ):
+        wait_until(lambda: len(bob.status()) == 3, "all nodes run")
+        with pytest.raises(PermissionDenied, match="lock in/lock: the key read has no right"):
+            reader.lock("in/lock").acquire()
+        watch = bob.watch("in/")
+        bob.put("in/k", "1")
+        assert watch.wait(20).changes
+        held = writer.lock("in/lock", ttl_s=6)
+        held.acquire()
+        for node_id in guarded.nodes:
+            guarded.write_trust(node_id, replace(guarded.trust(), clients=()))
+        reload(guarded)
+        with pytest.raises(PermissionDenied, match="the key bob is no longer trusted"):
+            watch.wait(20)
+        assert held.wait_lost(20)
+        with pytest.raises(LockLost, match=r"no node accepts this key|has no rights"):
+            held.check()
+
+
+@pytest.mark.slow
+def test_a_stale_watch_does_not_recover_without_its_right(guarded: GuardedCluster) -> None:
+    with connect(guarded, "write") as writer, writer.watch("in/") as watch:
+        writer.put("in/k", "1")
+        assert watch.wait(20).changes
+        guarded.stop()
+        assert watch.wait(20).is_stale
+        guarded.write_rights(write='write = ["out/"]')
+        guarded.start()
+        with pytest.raises(PermissionDenied, match="no right to read 'in/'"):
+            watch.wait(20)

@@ -177,7 +177,7 @@ class KeyFiles:
     [
         (("with", "without"), ("with", "with"), "read 'a'"),
         (("with", "without"), ("broken", "with"), "read 'a'"),
-        (("with", "without"), ("without", "broken"), ""),
+        (("with", "without"), ("without", "broken"), "no rights"),
         (("with", "with"), ("with", "broken"), "read 'a'"),
         (("with", "with"), ("broken", "without"), "no rights"),
         (("without", "without"), ("with", "broken"), ""),

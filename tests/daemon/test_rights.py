@@ -208,6 +208,17 @@ def test_odd_names_open_nothing(leader: Leader, name: bytes) -> None:
         assert is_denied(leader.ask("write", message)), message
 
 
+def test_a_key_that_lost_its_role_is_ignored_except_for_watches(leader: Leader) -> None:
+    removed = Rights(owner="the key x", lost_role=True)
+    last_index = leader.node.raft.state.log.last_index
+    for message, _ in [*TABLE, (Get(key=b"?"), ALL)]:
+        leader.send(leader.frame(message), standing=removed)
+        if isinstance(message, cp.WatchRequest | cp.StateRequest):
+            assert leader.reply().reason == "the key x is no longer trusted"
+        assert not leader.handler.take_replies(leader.board.outcomes)
+    assert leader.node.raft.state.log.last_index == last_index
+
+
 def test_two_dots_stay_in_the_name(leader: Leader) -> None:
     leader.ask("write", Put(key=b"in/../out/k", value=b""))
     assert not unpack_listing(leader.ask("admin", Get(key=b"out/k")).body).items
