@@ -9,7 +9,6 @@ import logging
 import re
 import signal
 import sys
-import threading
 import tomllib
 from collections.abc import Iterator
 from contextlib import closing, suppress
@@ -21,7 +20,7 @@ from urllib.parse import quote, unquote_to_bytes
 import paho.mqtt.client as mqtt
 from paho.mqtt.packettypes import PacketTypes
 
-from raftpi.client import AsyncClient, AsyncLock, AsyncWatch, Delete, Offline, Put, WatchEvent
+from raftpi.client import AsyncClient, AsyncLock, Delete, Offline, Put
 from raftpi.errors import RaftpiError
 
 log = logging.getLogger("bridge")
@@ -31,7 +30,7 @@ log = logging.getLogger("bridge")
 PLANE_ENDS = "".join(chr(plane << 16 | end) for plane in range(17) for end in (0xFFFE, 0xFFFF))
 UNSAFE = re.compile(f"[%+#\0-\x1f\x7f-\x9f\ud800-\udfff\ufdd0-\ufdef{PLANE_ENDS}]")
 MAX_SLASHES = 100  # mosquitto closes the connection at more than 200
-REPORT_EVERY_S = 2
+REPORT_EVERY_S, TIMEOUT_S, MAX_WAITING_KEYS = 2, 5, 10_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,9 +65,7 @@ def topic_of(base: str, key: bytes) -> str:
     text = key.decode(errors="surrogateescape")
     text = UNSAFE.sub(lambda found: quote(found[0], errors="surrogateescape"), text)
     levels = [level.replace("/", "%2F") for level in text.split("/", MAX_SLASHES)]
-    if levels[-1] == "set":
-        levels[-1] = "%73et"
-    return "/".join([base, *levels])
+    return re.sub(r"/set$", "/%73et", "/".join([base, *levels]))
 
 
 def key_of(base: str, topic: str) -> bytes:
@@ -79,38 +76,30 @@ def key_of(base: str, topic: str) -> bytes:
 def describe(settings: Settings, health: str, roles: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Yield the topics and payloads that describe the cluster, also for Home Assistant."""
     name, states = settings.topic, f"{settings.topic}-cluster"
-
-    def entity(kind: str, path: str, title: str, state: str, **more: str) -> list[tuple[str, str]]:
+    # Without a majority no bridge is active. Then "Online" is off, and the others are unavailable.
+    usual = {"availability_topic": f"{states}/status"}
+    words = {"device_class": "connectivity", "payload_on": "online", "payload_off": "offline"}
+    rows = [(topic_of("role", one.encode()), f"{one} role", role) for one, role in roles.items()]
+    yield f"{states}/prefix", settings.prefix
+    for path, title, state in ("health", "Health", health), *rows, ("status", "Online", "online"):
+        kind, more = ("binary_sensor", words) if path == "status" else ("sensor", usual)
         label = re.sub(r"[^a-zA-Z0-9-]", lambda found: f"_{ord(found[0]):x}_", path)
         config = {"name": title, "unique_id": f"{name}_{label}", "state_topic": f"{states}/{path}"}
         document = config | more | {"device": {"identifiers": [name], "name": name}}
-        topic = f"{settings.discovery}/{kind}/{name}/{label}/config"
-        return [(topic, json.dumps(document)), (config["state_topic"], state)]
-
-    status = f"{states}/status"
-    yield from entity("sensor", "health", "Health", health, availability_topic=status)
-    for board, role in roles.items():
-        path = topic_of("role", board.encode())
-        yield from entity("sensor", path, f"{board} role", role, availability_topic=status)
-    # Without a majority no bridge is active, and the others are unavailable. This one is "off".
-    words = {"device_class": "connectivity", "payload_on": "online", "payload_off": "offline"}
-    yield from entity("binary_sensor", "status", "Online", "online", **words)
+        yield f"{settings.discovery}/{kind}/{name}/{label}/config", json.dumps(document)
+        yield config["state_topic"], state
 
 
 class Broker:
     """One connection to the broker. It is not opened again, for the lock may be lost by then."""
 
     def __init__(self, settings: Settings, client_id: str = "") -> None:
-        self.settings = settings
-        self.max_packet_bytes = 2**28 - 1
+        self.settings, self.max_packet_bytes = settings, 2**28 - 1
         self.events: asyncio.Queue[Any] = asyncio.Queue()
-        self.ended = threading.Event()
-        is_paho_2 = hasattr(mqtt, "CallbackAPIVersion")
-        version = [mqtt.CallbackAPIVersion.VERSION2] if is_paho_2 else []
-        self.paho = mqtt.Client(
-            *version, client_id=client_id, protocol=mqtt.MQTTv5, reconnect_on_failure=False
-        )
-        loop = asyncio.get_running_loop()
+        version = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
+        options: Any = {"protocol": mqtt.MQTTv5, "reconnect_on_failure": False}
+        self.paho = mqtt.Client(*version, client_id, **options)
+        self.close, loop = self.paho.disconnect, asyncio.get_running_loop()
 
         def hand_over(event: Any) -> None:
             with suppress(RuntimeError):  # the program is ending
@@ -118,7 +107,7 @@ class Broker:
 
         self.paho.on_connect = lambda _paho, _data, _flags, *answer: hand_over(answer)
         self.paho.on_message = lambda _paho, _data, message: hand_over(message)
-        self.paho.on_disconnect = lambda *_: (self.ended.set(), hand_over(None))
+        self.paho.on_disconnect = self.paho.on_unsubscribe = lambda *_: hand_over(None)
 
     async def connect(self) -> None:
         """Log in. Raises OSError."""
@@ -141,9 +130,32 @@ class Broker:
             raise ConnectionError(f"the broker refuses the user {settings.user!r}: {reason}")
         self.max_packet_bytes = getattr(limits, "MaximumPacketSize", self.max_packet_bytes)
 
+    async def probe(self) -> None:
+        """Log in, and raise OSError if the topics are forbidden or are used for another prefix."""
+        base, prefix, discovery = self.settings.topic, self.settings.prefix, self.settings.discovery
+        # Send to ourselves, for paho 1.6 hides a refusal, and mosquitto grants all subscriptions.
+        tests = {topic_of(base, prefix.encode()) + "%", f"{base}-cluster/%"}
+        tests.add(f"{discovery}/sensor/{base}/probe/config")
+        seen = dict.fromkeys([f"{base}-cluster/status", f"{base}-cluster/prefix"], b"")
+        await self.connect()
+        self.paho.subscribe([(topic, 0) for topic in (*seen, *tests)])
+        for topic in tests:
+            self.paho.publish(topic)
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                while missing := sorted(tests - seen.keys()):
+                    message = await self.receive()
+                    seen[message.topic] = message.payload
+        except TimeoutError:
+            raise OSError(f"cannot write and read {missing}: see the broker's ACL") from None
+        status, other, *_ = (payload.decode(errors="replace") for payload in seen.values())
+        if status == "online" and other not in ("", prefix):
+            raise OSError(f"the bridge of {other} uses the topic {base}: set another `topic`")
+
     async def receive(self) -> Any:
         """Return the answer to the login, and then each message. Raises ConnectionError."""
         if (event := await self.events.get()) is None:
+            self.events.put_nowait(None)  # for the next call
             raise ConnectionError("the connection to the broker has ended")
         return event
 
@@ -158,13 +170,8 @@ class Broker:
             payload = b""
         sent = self.paho.publish(topic, payload, qos=1, retain=True)
         # Wait now and then: only 65,535 messages can be under way.
-        while sent.mid % 1000 == 0 and sent.rc == 0:
-            if sent.is_published() or self.ended.is_set():
-                break
+        while not (sent.mid % 1000 or sent.rc or sent.is_published()) and self.paho.socket():
             await asyncio.sleep(0.01)
-
-    def close(self) -> None:
-        self.paho.disconnect()
 
 
 class Bridge:
@@ -177,47 +184,45 @@ class Bridge:
         self.broker = Broker(settings, client_id=f"{settings.topic}-bridge")
         self.keys: dict[str, bytes] = {}  # both by topic
         self.cluster: dict[str, bytes] = {}
+        self.below = topic_of(settings.topic, settings.prefix.encode())
+        self.waiting: dict[bytes, bytes] = {}  # the newest value of each key in `queue`
+        self.queue: asyncio.Queue[bytes] = asyncio.Queue(MAX_WAITING_KEYS)
 
     async def run(self) -> None:
         """Work until the lock or the connection is lost, and then raise that error."""
-        base, discovery, broker = self.settings.topic, self.settings.discovery, self.broker
+        base, discovery, paho = self.settings.topic, self.settings.discovery, self.broker.paho
         will = (f"{base}-cluster/status", "offline", 1, True)
-        broker.paho.will_set(*will)
-        try:
-            await broker.connect()
+        paho.will_set(*will)
+        with closing(self.broker):
+            await self.broker.connect()
             # The broker now sends its retained topics, and `serve` will correct them. The options
             # keep our own messages away, and the retain flag on those of others.
             options = mqtt.SubscribeOptions(qos=1, noLocal=True, retainAsPublished=True)
-            keys = topic_of(base, self.settings.prefix.encode()) + "#"
-            filters = (keys, f"{base}-cluster/#", f"{discovery}/+/{base}/+/config")
-            broker.paho.subscribe([(one, options) for one in (*filters, f"{discovery}/status")])
-            async with asyncio.TaskGroup() as tasks:
-                tasks.create_task(self.guard())
-                watch = self.client.watch(self.settings.prefix, after=0)
-                while not (event := await anext(watch)).is_reset:
-                    pass
-                await self.show(event)
-                await self.report()
-                tasks.create_task(self.follow(watch))
-                tasks.create_task(self.serve())
-                while True:
-                    await asyncio.sleep(REPORT_EVERY_S)
-                    await self.report()
-        finally:
-            broker.paho.publish(*will)  # the broker sends no last will after a proper end
-            broker.close()
+            filters = [f"{self.below}#", f"{base}-cluster/#", f"{discovery}/+/{base}/+/config"]
+            paho.subscribe([(one, options) for one in (*filters, f"{discovery}/status")])
+            writer = asyncio.create_task(self.write_waiting())
+            try:
+                async with asyncio.TaskGroup() as tasks:
+                    tasks.create_task(self.follow(tasks))
+                    await self.lock.wait_lost()
+                    self.lock.check()
+            finally:
+                paho.publish(*will)  # the broker sends no last will after a proper end
+                paho.unsubscribe(filters)  # its answer ends `serve`
+                try:
+                    async with asyncio.timeout(TIMEOUT_S):
+                        with suppress(ConnectionError):
+                            await self.serve(is_ending=True)
+                        await self.queue.join()
+                except TimeoutError:
+                    log.warning("the last `set` messages may be lost: no answer in time")
+                writer.cancel()
 
-    async def guard(self) -> None:
-        await self.lock.wait_lost()
+    async def publish(self, topic: str, shown: bytes | None = None) -> None:
+        """Give a topic the payload that it should have now, unless that is `shown`."""
         self.lock.check()
-
-    async def publish(self, topic: str) -> None:
-        """Give a topic the payload that it should have now."""
-        self.lock.check()
-        await self.broker.retain(topic, self.payload_of(topic))
-
-    def payload_of(self, topic: str) -> bytes:
-        return self.keys.get(topic) or self.cluster.get(topic, b"")
+        if (payload := self.keys.get(topic) or self.cluster.get(topic, b"")) != shown:
+            await self.broker.retain(topic, payload)
 
     async def update(self, known: dict[str, bytes], new: dict[str, bytes], is_all: bool) -> None:
         """Publish the differences. With `is_all`, topics that are not in `new` are removed."""
@@ -226,62 +231,77 @@ class Bridge:
             before = known.pop(topic, b"")
             if payload:
                 known[topic] = payload
-            if payload != before:
-                await self.publish(topic)
+            await self.publish(topic, before)
 
-    async def show(self, event: WatchEvent) -> None:
-        new = {topic_of(self.settings.topic, one.key): one.value or b"" for one in event.changes}
-        await self.update(self.keys, new, event.is_reset)
-        if event.is_reset:
-            log.info("active: read all %d keys below %s", len(new), self.settings.prefix)
+    async def follow(self, tasks: asyncio.TaskGroup) -> None:
+        """Publish the keys. Start the other tasks when all keys are known."""
+        base, prefix, reporter = self.settings.topic, self.settings.prefix, None
+        async for event in self.client.watch(prefix, after=0):
+            if reporter or event.is_reset:
+                new = {topic_of(base, one.key): one.value or b"" for one in event.changes}
+                await self.update(self.keys, new, event.is_reset)
+            if event.is_reset:
+                log.info("active: read all %d keys below %s", len(new), prefix)
+                reporter = reporter or tasks.create_task(self.report(tasks))
 
-    async def follow(self, watch: AsyncWatch) -> None:
-        async for event in watch:
-            await self.show(event)
-
-    async def report(self) -> None:
-        """Publish the role of each board and the health of the cluster."""
-        nodes = await self.client.survey()
-        if any(not node.name for node in nodes):  # no node has answered
-            return
-        roles = {node.name: "offline" if isinstance(node, Offline) else node.role for node in nodes}
-        has_fault = any(isinstance(node, Offline) or node.needs_person for node in nodes)
-        health = "degraded" if has_fault or "leader" not in roles.values() else "ok"
-        new = {topic: text.encode() for topic, text in describe(self.settings, health, roles)}
-        await self.update(self.cluster, new, is_all=True)
-
-    async def serve(self) -> None:
-        """Handle the messages from the broker."""
+    async def report(self, tasks: asyncio.TaskGroup) -> None:
+        """Publish the role of each board and the health of the cluster, again and again."""
+        server = None
         while True:
-            message = await self.broker.receive()
-            if message.topic == f"{self.settings.discovery}/status":
-                if message.payload == b"online":  # Home Assistant has started
-                    for topic in list(self.cluster):
-                        await self.publish(topic)
-            elif message.topic.endswith("/set"):
-                if not message.retain:
-                    await self.write(message.topic.removesuffix("/set"), message.payload)
-            elif message.retain and message.payload != self.payload_of(message.topic):
-                await self.publish(message.topic)
+            nodes = await self.client.survey()
+            roles = {one.name: "offline" if isinstance(one, Offline) else one.role for one in nodes}
+            has_fault = any(isinstance(node, Offline) or node.needs_person for node in nodes)
+            health = "degraded" if has_fault or "leader" not in roles.values() else "ok"
+            if all(roles):  # else no node has answered
+                new = {one: text.encode() for one, text in describe(self.settings, health, roles)}
+                await self.update(self.cluster, new, is_all=True)
+                server = server or tasks.create_task(self.serve())
+            await asyncio.sleep(REPORT_EVERY_S)
 
-    async def write(self, topic: str, value: bytes) -> None:
+    async def serve(self, is_ending: bool = False) -> None:
+        """Handle the messages from the broker. With `is_ending`, publish nothing."""
+        base, discovery = self.settings.topic, self.settings.discovery
+        roles = (f"{base}-cluster/role/", f"{discovery}/sensor/{base}/role_2f_")
+        while message := await self.broker.receive():
+            topic = message.topic.removesuffix("/set")
+            key, is_below = key_of(base, topic), topic.startswith(self.below)
+            if topic != message.topic:
+                if message.retain:
+                    continue
+                if is_below and key not in self.waiting and not self.queue.full():
+                    self.queue.put_nowait(key)
+                elif not is_below or key not in self.waiting:
+                    log.warning("%.200r is not written: wrong prefix, or too many wait", topic)
+                    continue
+                self.waiting[key] = message.payload
+            elif is_ending:
+                continue
+            elif (topic, message.payload) == (f"{discovery}/status", b"online"):
+                for one in list(self.cluster):  # Home Assistant has started
+                    await self.publish(one)
+            elif message.retain:  # correct only what a bridge could have made
+                is_key = is_below and topic == topic_of(base, key)
+                if is_key or topic in self.cluster or topic.startswith(roles):
+                    await self.publish(topic, message.payload)
+
+    async def write_waiting(self) -> None:
+        while key := await self.queue.get():
+            await self.write(key, self.waiting.pop(key))
+            self.queue.task_done()
+
+    async def write(self, key: bytes, value: bytes) -> None:
         """Set or delete a key, but only while this bridge holds the lock."""
-        base, key = self.settings.topic, key_of(self.settings.topic, topic)
-        if not topic.startswith(topic_of(base, self.settings.prefix.encode())):
-            log.warning("%.200r is not written: it is not below the prefix", topic)
-            return
         try:
             operation = Put(key=key, value=value) if value else Delete(key=key)
             if not await self.client.transaction([operation], conditions=[self.lock.condition]):
-                log.warning("%.200r is not written: the lock is lost", topic)
+                log.warning("%.200r is not written: the lock is lost", key)
         except RaftpiError as error:
-            log.warning("writing %.200r: %s", topic, error)
+            log.warning("writing %.200r: %s", key, error)
 
 
 async def main(settings: Settings) -> None:
     """Wait for the lock and work, again and again."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    assert task is not None
+    loop, [task] = asyncio.get_running_loop(), asyncio.all_tasks()
     loop.add_signal_handler(signal.SIGTERM, task.cancel)
     name, pause_s = f"{settings.prefix}{settings.topic}-bridge", 0.0
     async with AsyncClient() as client:
@@ -289,8 +309,8 @@ async def main(settings: Settings) -> None:
             began_s = loop.time()
             try:
                 # A board that cannot use the broker does not ask for the lock.
-                with closing(Broker(settings)) as probe:
-                    await probe.connect()
+                with closing(Broker(settings)) as broker:
+                    await broker.probe()
                 log.info("waiting for the lock %s", name)
                 async with client.lock(name, settings.ttl_s) as lock:
                     await Bridge(settings, client, lock).run()

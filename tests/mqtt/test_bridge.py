@@ -169,17 +169,22 @@ def test_odd_keys_stay_data_in_both_directions(home, paho):
 def test_topics_follow_a_restart_of_the_broker_and_an_overflowed_history(home):
     home.broker.start()
     home.client.transaction([Put(key=b"home/%d" % n, value=b"1") for n in range(1000)])
+    removed_board = {"homeassistant/sensor/raftpi/role_2f_old/config", "raftpi-cluster/role/old"}
+    foreign = {"raftpi/home", "raftpi/home/5%", "raftpi/home/0/set", "raftpi-cluster/note"}
+    foreign |= {f"homeassistant/{kind}/raftpi/light/config" for kind in ("switch", "sensor")}
     with home.subscriber() as subscriber:
         for number in range(2500):  # more than mosquitto queues for a client
             subscriber.send(f"raftpi/home/deleted/{number}", "old", retain=True)
-        subscriber.send("raftpi/home/0/set", "old command", retain=True)
-        subscriber.send("homeassistant/sensor/raftpi/removed-board/config", "{}", retain=True)
+        for topic in (*removed_board, *foreign):
+            subscriber.send(topic, "{}", retain=True)
         subscriber.catch_up()
     bridge = home.bridge(DEBIAN_PAHO)
-    home.wait_until_topics_equal_keys(but={"raftpi/home/0/set": b"old command"})
+    home.wait_until_topics_equal_keys(
+        but={one: b"{}" for one in foreign if one.startswith("raftpi/")}
+    )
     home.assert_no_message_circles()
     assert home.client.get("home/0").value == b"1"
-    assert "homeassistant/sensor/raftpi/removed-board/config" not in home.broker.retained()
+    assert home.broker.retained().keys() & (removed_board | foreign) == foreign
 
     home.broker.program.kill()
     home.client.delete_prefix("home/1")
@@ -235,13 +240,56 @@ def test_another_bridge_continues_and_the_old_one_does_no_harm(home):
     assert home.client.locks() == []
 
 
+def test_a_busy_topic_delays_no_other_and_sigterm_loses_no_message(home):
+    home.broker.start()
+    home.client.put("home/door", "closed", ttl_s=600)
+    bridge = home.bridge(DEBIAN_PAHO)
+    home.wait_until_topics_equal_keys()
+    with home.subscriber() as subscriber:
+        for number in range(500):
+            subscriber.send("raftpi/home/busy/set", str(number))
+        subscriber.send("raftpi/home/door/set", "open")
+        wait_until(lambda: b"open" in subscriber.payloads("raftpi/home/door"), "it is shown", 60)
+        assert len(subscriber.payloads("raftpi/home/busy")) < 400
+        assert home.client.ttl("home/door").ttl_s is None
+
+        bridge.process.send_signal(signal.SIGSTOP)
+        for number in range(100):
+            subscriber.send(f"raftpi/home/last/{number % 10}/set", str(number))
+        subscriber.catch_up()
+        bridge.process.terminate()
+        bridge.process.send_signal(signal.SIGCONT)
+        assert bridge.process.wait() == 0
+    assert [int(entry.value) for entry in home.client.list("home/last/")] == list(range(90, 100))
+    assert home.client.get("home/busy").value == b"499"
+
+
+def test_a_bridge_with_forbidden_or_used_topics_says_so_and_takes_no_lock(home, tmp_path):
+    rules = ["readwrite #", "deny raftpi/secret/#", "deny other-cluster/#"]
+    (tmp_path / "acl").write_text(f"user {USER}\n" + "".join(f"topic {one}\n" for one in rules))
+    home.broker.start(f"acl_file {tmp_path}/acl")
+    no_keys, no_status = home.bridge(DEBIAN_PAHO, prefix="secret/"), home.bridge(topic="other")
+    first = home.bridge()
+    home.wait_until_topics_equal_keys()
+    second = home.bridge(DEBIAN_PAHO, prefix="garden/")
+    second.wait_for("the bridge of home/ uses the topic raftpi: set another `topic`", 2)
+    no_keys.wait_for("['raftpi/secret/%']: see the broker's ACL")
+    no_status.wait_for("['other-cluster/%']: see the broker's ACL")
+    assert [one.output().count(WAITING) for one in (first, second, no_keys, no_status)] == [
+        1,
+        0,
+        0,
+        0,
+    ]
+
+
 def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):
     async def write_twice():
         async with AsyncClient(home.cluster.endpoints(), timeout_s=30) as client:
             async with client.lock("bridge", 60) as lock:
                 bridge = Bridge(Settings(host="127.0.0.1", prefix="home/"), client, lock)
-                await bridge.write("raftpi/home/a", b"in time")
-            await bridge.write("raftpi/home/a", b"late")
+                await bridge.write(b"home/a", b"in time")
+            await bridge.write(b"home/a", b"late")
 
     asyncio.run(write_twice())
     assert home.keys() == {b"home/a": b"in time"}
