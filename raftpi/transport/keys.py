@@ -23,6 +23,7 @@ import zmq
 
 from raftpi.errors import KeyProblem
 from raftpi.formats.endpoint import normal_endpoint
+from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
 
 KEY_CHARACTERS = 40
@@ -306,18 +307,6 @@ def parse_trust(text: str, source: str) -> Trust:
     return Trust(nodes=nodes, clients=clients)
 
 
-def parse_document(text: str, source: str, tables: tuple[str, ...]) -> dict[str, Any]:
-    """Parse TOML that may only have tables with these names. Raises KeyProblem."""
-    try:
-        document = tomllib.loads(text)
-    except (ValueError, RecursionError) as error:
-        raise KeyProblem(f"{source} is not valid TOML: {error}") from error
-    for name in document:
-        if name not in tables:
-            raise KeyProblem(f"{source}: {name}: unknown setting{suggestion(name, tables)}")
-    return document
-
-
 def read_trust(path: Path) -> Trust:
     """Read a trusted.toml. Raises KeyProblem."""
     try:
@@ -390,23 +379,6 @@ def _format_table(name: str, row: TrustedNode | TrustedClient) -> list[str]:
     return [f"[[{name}]]", *body, ""]
 
 
-def find_tables(
-    document: dict[str, Any], name: str, text: str, source: str
-) -> list[tuple[str, Any]]:
-    """Return every [[name]] table, each with its place as messages call it."""
-    tables = document.get(name, [])
-    if not isinstance(tables, list):
-        raise KeyProblem(f"{source}: write [[{name}]] with two brackets")
-    header = re.compile(rf"^\s*\[\[\s*{name}\s*\]\]")
-    lines = [n for n, line in enumerate(text.splitlines(), start=1) if header.match(line)]
-    # Leave out the line numbers if the lines that look like headers are not those of the tables.
-    places = [f"{source}:{line}" for line in lines] if len(lines) == len(tables) else []
-    return [
-        (f"{places[at] if places else source}: [[{name}]] number {at + 1}", table)
-        for at, table in enumerate(tables)
-    ]
-
-
 def _parse_table(kind: type[Any], table: object, where: str) -> Any:
     """Return a table as an instance of `kind`.
 
@@ -473,13 +445,6 @@ def _check_unique(
     for client in clients:
         if any(other.name == client.name and other.role != client.role for other in clients):
             raise KeyProblem(f"{source}: client {client.name} has two roles; keep one")
-
-
-def suggestion(name: str, known: Any) -> str:
-    import difflib  # imported only for an error, because it would stay in memory
-
-    near = difflib.get_close_matches(name, known, n=1)
-    return f"; did you mean {near[0]}?" if near else f"; known: {', '.join(known)}"
 
 
 # --- the key of a client --------------------------------------------------------------------

@@ -14,12 +14,10 @@ from pathlib import Path
 
 from raftpi.access.rights import Rights, rights_from
 from raftpi.errors import KeyProblem, UsageError
+from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.transport.keys import (
     Trust,
-    find_tables,
-    parse_document,
     read_public_file,
-    suggestion,
     value_problem,
 )
 

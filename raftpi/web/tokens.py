@@ -17,8 +17,8 @@ from typing import Any
 from raftpi.access.rights import Rights, rights_from
 from raftpi.config.schema import NAME_PATTERN
 from raftpi.errors import KeyProblem, UsageError
+from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.system.durable_file import replace_file
-from raftpi.transport.keys import find_tables, parse_document, suggestion
 
 # 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
 ADMIN, READ, LIMITED = "admin", "read", "limited"

@@ -1,15 +1,17 @@
 """Every Python block of every page runs against a real cluster, and imports only what users do."""
 
 import ast
+import os
 import re
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
+from unittest import mock
 
 import pytest
 
 from raftpi.client import Client
 from raftpi.errors import RaftpiError
-from raftpi.testing.environment import directed_to
+from raftpi.testing.environment import direct_to
 from raftpi.testing.nodes import Nodes
 from tests import ROOT
 from tests.docs.blocks import blocks
@@ -45,7 +47,8 @@ PRINTED = {
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
     nodes = Nodes(tmp_path_factory.mktemp("examples"))
-    with directed_to(nodes):
+    with mock.patch.dict(os.environ):
+        direct_to(nodes)
         yield nodes
     nodes.close()
 

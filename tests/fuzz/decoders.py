@@ -35,7 +35,7 @@ from raftpi.errors import (
     Refused,
     UsageError,
 )
-from raftpi.formats import endpoint, entry_codec, json_documents
+from raftpi.formats import endpoint, entry_codec, json_documents, toml_tables
 from raftpi.formats.units import parse_duration_s
 from raftpi.kv import snapshot_format, validation
 from raftpi.local_cluster.files import read_record
@@ -294,7 +294,7 @@ DECODERS: dict[str, Decoder] = {
         "trusted.toml",
         _KEYS["trusted.toml"],
         KeyProblem,
-        [keys.parse_trust, keys.parse_document],
+        [keys.parse_trust, toml_tables.parse_document],
     ),
     "rights": _file(read_rights, "rights.toml", _RIGHTS, KeyProblem, [parse_rights]),
     "tokens": _file(read_tokens, "web-tokens.toml", _KEYS["web-tokens.toml"], KeyProblem),

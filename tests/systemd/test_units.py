@@ -279,6 +279,7 @@ def test_files_have_the_owners_and_modes_that_keep_secrets() -> None:
         "/etc/raftpi": ("d", "0755", "root", "root"),
         "/etc/raftpi/raftpi.toml": ("z", "0644", "root", "root"),
         "/etc/raftpi/trusted.toml": ("z", "0644", "root", "root"),
+        "/etc/raftpi/rights.toml": ("z", "0644", "root", "root"),
         "/etc/raftpi/client.key": ("z", "0640", "root", "raftpi"),
         "/etc/raftpi/web-tokens.toml": ("z", "0640", "root", "raftpi"),
         "/etc/raftpi/keys": ("d", "0700", "raftpi", "raftpi"),
