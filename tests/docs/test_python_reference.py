@@ -18,7 +18,9 @@ SECTIONS = {
 
 
 def public(names):
-    return [name for name in names if name != "self" and not INTERNAL.fullmatch(name)]
+    # pytest adds names with @ to the modules of a package that has a plugin.
+    names = [name for name in names if name != "self" and not name.startswith("@")]
+    return [name for name in names if not INTERNAL.fullmatch(name)]
 
 
 def test_the_page_is_up_to_date() -> None:
