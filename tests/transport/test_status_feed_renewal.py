@@ -25,9 +25,11 @@ class FastClock:
 
 
 def receives(feed: StatusPublisherSocket, reader: StatusSubscriber) -> bool:
+    # A status of an earlier feed may still be on its way, so each feed sends its own.
+    status = f"{id(feed)} at {feed.endpoint}".encode()
     feed.poll_subscriptions()
-    feed.publish(b"status")
-    return reader.read() == {1: b"status"}
+    feed.publish(status)
+    return reader.read() == {1: status} and reader.connected(1)
 
 
 def listen_again(
