@@ -9,7 +9,7 @@ Messages show decoded values with `reprlib`: `repr` raises RecursionError for a 
 
 import reprlib
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, NamedTuple
 
 import msgpack
@@ -17,6 +17,7 @@ import msgpack
 from raftpi.errors import ProtocolError
 from raftpi.text.accessors import WithKey
 from raftpi.text.arguments import Text, set_field, to_bytes, whole_number
+from raftpi.values.frozen import frozen_dataclass
 
 # `raftpi recover` and `raftpi restore` make a new cluster that continues an earlier one. Its log,
 # and so its revisions and the tokens of locks, begin in a later step of this size. So
@@ -40,7 +41,7 @@ class Stamp(NamedTuple):
     began_index: int
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class Put:
     """Set `key` to `value`.
 
@@ -60,7 +61,7 @@ class Put:
         )
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class Delete:
     """Remove `key`. With `revision`, only if the key has that revision."""
 
@@ -74,7 +75,7 @@ class Delete:
         )
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class CompareAndSwap:
     """Set `key` to `value` if its current value is `expected`.
 
@@ -94,14 +95,14 @@ class CompareAndSwap:
 Operation = Put | Delete | CompareAndSwap
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Written:
     """The operation took effect. `revision` is the log index of the command that wrote the key."""
 
     revision: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class NotWritten:
     """Nothing changed: the key to delete does not exist, or the condition was not met.
 
@@ -111,12 +112,12 @@ class NotWritten:
     revision: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class SessionExpired:
     """The command was not run now. It may have run before, but its session was evicted."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Malformed:
     """The command was not run, because this version of the state machine cannot decode it."""
 
@@ -126,14 +127,14 @@ class Malformed:
 Result = Written | NotWritten | SessionExpired | Malformed
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Get:
     """Read the value and revision of `key`."""
 
     key: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class List:
     """Read the items whose keys begin with `prefix` and come after `after`, in byte order.
 
@@ -148,7 +149,7 @@ class List:
 Query = Get | List
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Item(WithKey[str]):
     """A key with its value, and the log index of the command that wrote it."""
 
@@ -157,7 +158,7 @@ class Item(WithKey[str]):
     revision: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Listing:
     """The answer to a query. `more` is True if further items follow the last one."""
 

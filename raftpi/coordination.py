@@ -9,7 +9,7 @@ A lease's id is the revision of the transaction that granted it.
 
 import reprlib
 from collections.abc import Sequence
-from dataclasses import dataclass, fields
+from dataclasses import fields
 from typing import Any, get_args, get_origin
 
 import msgpack
@@ -18,6 +18,7 @@ from raftpi.command import Delete, Put, Stamp
 from raftpi.errors import ProtocolError
 from raftpi.text.accessors import WithKey, WithLockName, WithValue
 from raftpi.text.arguments import Text, set_field, to_bytes, whole_number
+from raftpi.values.frozen import frozen_dataclass
 
 # The level of a cluster without these commands, and the one that they need.
 FIRST_LEVEL = 1
@@ -34,7 +35,7 @@ TRANSACTION_COUNT = 1_000
 # --- conditions -----------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class ValueIs:
     """`key` has this value. None means that it does not exist."""
 
@@ -46,7 +47,7 @@ class ValueIs:
         set_field(self, "value", None if value is None else to_bytes(value, "value"))
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class RevisionIs:
     """`key` has this revision. 0 means that it does not exist."""
 
@@ -58,7 +59,7 @@ class RevisionIs:
         set_field(self, "revision", whole_number(revision, "revision"))
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class LockIsHeld:
     """The lock `name` is held with this token."""
 
@@ -76,7 +77,7 @@ TransactionCondition = ValueIs | RevisionIs | LockIsHeld
 # --- commands -------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@frozen_dataclass(init=False)
 class DeletePrefix:
     """Remove all keys that begin with `prefix`.
 
@@ -93,7 +94,7 @@ class DeletePrefix:
 TransactionOperation = Put | Delete | DeletePrefix
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Transaction:
     """If all conditions hold, run all operations in their order, otherwise none.
 
@@ -109,7 +110,7 @@ class Transaction:
     ttl_ms: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Lock:
     """Hold the lock `name` as long as the lease lives, or wait for it in a queue.
 
@@ -122,7 +123,7 @@ class Lock:
     value: bytes = b""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Unlock:
     """Release the lock `name`, or leave its queue.
 
@@ -135,7 +136,7 @@ class Unlock:
     request: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EndLease:
     """End a lease at once, with its keys and locks. Only its owner may send this.
 
@@ -147,7 +148,7 @@ class EndLease:
     by_owner: bool = True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ExpireLeases:
     """End leases whose time to live is over by the clock of the leader of `term`.
 
@@ -158,7 +159,7 @@ class ExpireLeases:
     leases: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class RaiseLevel:
     """Put a feature level in force. Only the leader itself appends this."""
 
@@ -173,7 +174,7 @@ ExtendedCommand = ClientCommand | LeaderCommand
 # --- results --------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Changed:
     """A transaction, `Unlock` or `EndLease` took effect at `revision`.
 
@@ -186,14 +187,14 @@ class Changed:
     ttl_ms: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ConditionFailed:
     """Nothing changed: the condition at `position` (from 0 on) does not hold."""
 
     position: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class LockRequested:
     """The lock was requested at `revision`. `token` is 0 if the lease waits for it.
 
@@ -204,7 +205,7 @@ class LockRequested:
     token: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class NoLease:
     """Nothing changed: there is no such lease, or it has ended."""
 
@@ -215,7 +216,7 @@ ExtendedResult = Changed | ConditionFailed | LockRequested | NoLease
 # --- what watches ask for and receive -------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Watch:
     """Which changes are wanted: those after the revision `after`.
 
@@ -233,7 +234,7 @@ class Watch:
     lasting: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class StateRead:
     """Which keys or locks are wanted, as in `Watch`. Their names come after `after_name`.
 
@@ -248,7 +249,7 @@ class StateRead:
     lasting: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class LockState(WithLockName, WithValue[str]):
     """A lock whose holder has changed at `revision`.
 
@@ -267,7 +268,7 @@ class LockState(WithLockName, WithValue[str]):
     waiting_count: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class KeyChange(WithKey[str | None]):
     """A key that was written at `revision`, or deleted if `value` is None.
 
@@ -280,7 +281,7 @@ class KeyChange(WithKey[str | None]):
     is_expired: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Watched:
     """The changes of keys or locks after a revision, in their order. Within a revision, by name.
 
@@ -296,7 +297,7 @@ class Watched:
     is_stale: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class StatePage:
     """Keys or locks as they are at `revision`, in the order of their names.
 
@@ -312,7 +313,7 @@ class StatePage:
 # --- the query about a lease ---------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class DescribeLease:
     """Read the lease `lease`, or if that is 0 the one to which `key` belongs.
 
@@ -324,7 +325,7 @@ class DescribeLease:
     with_names: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class LeaseState:
     """A lease as the leader sees it. `id` is 0 for a key that belongs to no lease.
 

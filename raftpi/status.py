@@ -4,13 +4,14 @@ A status is encoded as a map by field names, so that nodes and readers of differ
 understand each other. So fields keep their names, and new ones need a default.
 """
 
-from dataclasses import dataclass, field, fields
+from dataclasses import field, fields
 from enum import Enum
 from typing import Any, NamedTuple
 
 import msgpack
 
 from raftpi.errors import ProtocolError
+from raftpi.values.frozen import frozen_dataclass
 
 # Upper bounds of the buckets in which writes are counted by their duration. They cover SD cards
 # from the best to the worst. One more bucket holds longer writes.
@@ -48,7 +49,7 @@ class Condition(Enum):
 NEARLY_FULL_PERCENT = 90
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class PeerStatus:
     """What this node knows about another member. Times are in microseconds, -1 if unknown.
 
@@ -66,7 +67,7 @@ class PeerStatus:
     standing: str = "voter"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class SyncStatus:
     """How long the disk takes to sync, and how much was written.
 
@@ -100,7 +101,7 @@ class SyncStatus:
         return self.max_us if total else None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class CommitStatus:
     """How long commits take on the leader, from the proposal of a batch to its commit.
 
@@ -117,7 +118,7 @@ class CommitStatus:
     histogram: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EntryTimes:
     """How long ago a log entry was received, durable, committed and applied on node `id`.
 
@@ -161,7 +162,7 @@ class WearSpan(NamedTuple):
         return self.page_bytes * duration_us // self.over_us if self.over_us > 0 else None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class WearStatus:
     """How much the node has written to its disk. `endurance_bytes` is 0 if it is not configured.
 
@@ -182,7 +183,7 @@ class WearStatus:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ScrubStatus:
     """The progress of reading all files back to verify them, once every `pass_us` (0 means never).
 
@@ -201,7 +202,7 @@ class ScrubStatus:
     last_rot: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class NodeStatus:
     """The status of one node. `id`, `leader` and `voted_for` are node ids, 0 means none.
 
@@ -282,7 +283,7 @@ class NodeStatus:
     lock_pause_us: int = -1
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Offline:
     """A member that did not answer. `id` is 0 and `name` is "" if only the endpoint is known."""
 

@@ -6,7 +6,6 @@ with a condition tells the value. The node and the gateway both decide with this
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import assert_never
 
 from raftpi.command import CompareAndSwap, Delete, Get, List, Operation, Put, Query
@@ -26,6 +25,7 @@ from raftpi.coordination import (
     Watch,
 )
 from raftpi.errors import PermissionDenied, UsageError
+from raftpi.values.frozen import frozen_dataclass
 
 # In files and options, this stands for all names. An empty prefix is refused there: it is more
 # often a variable that was not set.
@@ -44,7 +44,7 @@ Message = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Rights:
     """The prefixes that may be read and written. `owner` is for messages: `the key sensor`.
 

@@ -8,7 +8,6 @@ caller, so the simulator can make the same calls.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Sequence
-from dataclasses import dataclass
 from random import Random, SystemRandom
 from typing import TypeAlias, TypeVar
 
@@ -28,6 +27,7 @@ from raftpi.transport.client_protocol import (
     pack_request,
     unpack_reply,
 )
+from raftpi.values.frozen import frozen_dataclass
 
 T = TypeVar("T")
 
@@ -36,7 +36,7 @@ OnPending = Callable[[str], None]
 FOREVER_US = 1 << 62
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ReplyReceived:
     """A node has replied. `reply` is None if it was something other than raftpi."""
 

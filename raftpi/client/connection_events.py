@@ -6,18 +6,19 @@ threads or sockets.
 """
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 from typing import Protocol
 
+from raftpi.values.frozen import frozen_dataclass
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@frozen_dataclass(kw_only=True)
 class RequestSent:
     """The request was handed to an open connection."""
 
     request_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class FrameReceived:
     """A frame arrived. Of a message with several parts, which raftpi never sends, the first."""
 
@@ -25,7 +26,7 @@ class FrameReceived:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EndpointLost:
     """The connection dropped or could not be opened. Requests not sent by then are never sent.
 

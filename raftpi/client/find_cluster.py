@@ -7,11 +7,12 @@ are inside functions where only some callers need them.
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from raftpi.errors import UsageError
 from raftpi.formats.endpoint import connect_endpoint
+from raftpi.values.frozen import frozen_dataclass
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -30,7 +31,7 @@ class NoCluster(UsageError):
     """The directory contains no cluster.json, or one that cannot be read."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class NodeEndpoint:
     """A node and its client endpoint. If only the endpoint is known, `id` is 0 and `name` ""."""
 
@@ -39,7 +40,7 @@ class NodeEndpoint:
     client: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ClusterEndpoints:
     """The nodes to connect to, and the file of the client key ("" for none).
 

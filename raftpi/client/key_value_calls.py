@@ -4,8 +4,6 @@ The functions are calls as `caller.py` describes them. They raise the exceptions
 documents.
 """
 
-from dataclasses import dataclass
-
 from raftpi.client.caller import Caller, OnPending, Steps
 from raftpi.client.debugging import debug
 from raftpi.client.retries import ReadCall, WriteCall
@@ -32,11 +30,12 @@ from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageErr
 from raftpi.text.accessors import WithKey
 from raftpi.text.arguments import Text, to_bytes
 from raftpi.transport.client_protocol import SuccessReply
+from raftpi.values.frozen import frozen_dataclass
 
 PAGE_COUNT = 1000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Entry(WithKey[str]):
     """A key, its value, and its revision: the log index of the write that set the value."""
 
@@ -45,7 +44,7 @@ class Entry(WithKey[str]):
     revision: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Committed:
     """A write that is committed at `index` in the log, and its `result`.
 

@@ -4,7 +4,6 @@ Nothing here uses the network.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 from raftpi.client.debugging import debug
 from raftpi.command import RECOVERED_INDEX_STEP
@@ -12,6 +11,7 @@ from raftpi.errors import Unavailable, UsageError
 from raftpi.formats import fixed_texts
 from raftpi.formats.endpoint import connect_endpoint
 from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Reply, SuccessReply
+from raftpi.values.frozen import frozen_dataclass
 
 # Why a node is treated as one that does not answer.
 EARLIER_CLUSTER = (
@@ -20,7 +20,7 @@ EARLIER_CLUSTER = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Address:
     """A member with its endpoints: `endpoint` for clients, `status` for the status feed."""
 
@@ -167,7 +167,7 @@ _REASON_OF_CONDITION = {"founding": fixed_texts.FOUNDING, "lost_memory": fixed_t
 _ELECTION = "no leader (an election is running)"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class LastReply:
     """What one node last reported: how many voters it reaches, who leads, why it refuses."""
 

@@ -3,8 +3,6 @@
 The functions are calls as `caller.py` describes them.
 """
 
-from dataclasses import dataclass
-
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.lease_calls import leader_name
 from raftpi.client.locks import LeaseView
@@ -13,9 +11,10 @@ from raftpi.coordination import DescribeLease, LeaseState, unpack_lease_state
 from raftpi.errors import Refused, UsageError
 from raftpi.formats.fixed_texts import UNKNOWN_QUERY
 from raftpi.text.arguments import Text, to_bytes
+from raftpi.values.frozen import frozen_dataclass
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class TimeToLive:
     """The time to live of a key, and what is left of it. Both are None if it does not expire."""
 

@@ -7,7 +7,6 @@ or task has a lock in `lock_holder.py`.
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import nullcontext, suppress
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client import lease_calls, lock_holder, watch_calls
@@ -25,6 +24,7 @@ from raftpi.errors import LeaseLost, LockLost, UsageError
 from raftpi.system import clock
 from raftpi.text.accessors import WithLockName, WithValue
 from raftpi.text.arguments import Text, to_bytes
+from raftpi.values.frozen import frozen_dataclass
 
 # Only for type checkers, see `pool_owners.py`.
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def _returns_coroutine(method: T) -> T:
     return method
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Leader(WithValue[str]):
     """Who leads in an election: the `value` it stands with, and the `token` of its lock."""
 

@@ -67,6 +67,7 @@ from raftpi.transport.client_protocol import (
     pack_request,
     unpack_request,
 )
+from raftpi.values.frozen import frozen_dataclass
 
 SESSION_ID_BITS = 63
 
@@ -308,7 +309,7 @@ AVOID_MAX_US = 200_000
 REDIRECT_LIMIT = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class SendRequest:
     """An instruction to send this request to this endpoint."""
 

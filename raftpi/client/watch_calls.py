@@ -7,7 +7,7 @@ everything, so another node can continue where the last one has stopped. The fun
 
 from collections import deque
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter
 
@@ -38,6 +38,7 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
     WatchRequest,
 )
+from raftpi.values.frozen import frozen_dataclass
 
 # Without changes, a node answers after this time. If no answer comes within the second time after
 # that, another node is asked.
@@ -55,7 +56,7 @@ PAUSE_US, MAX_PAUSE_US = 5_000, 500_000
 STALE_AFTER_US = 1_000_000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class WatchEvent:
     """All changes of one revision, such as those of a transaction.
 

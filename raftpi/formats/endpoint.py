@@ -7,7 +7,9 @@ once. `connect_endpoint` accepts every host that ZeroMQ may be able to connect t
 """
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from raftpi.values.frozen import frozen_dataclass
 
 # The longest path of a Unix socket, without its final zero byte: unix(7).
 IPC_PATH_BYTES = 107
@@ -18,7 +20,7 @@ _EVERY_ADDRESS = ("*", "0.0.0.0", "[::]")
 _LOOPBACK = "127.0.0.1"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Endpoint:
     """The parts of an endpoint. For `ipc`, `host` is empty, `port` is 0 and `path` is set."""
 

@@ -10,7 +10,7 @@ only the leader checks it, before the command enters the log.
 
 import reprlib
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, fields
 
 import msgpack
 
@@ -43,6 +43,7 @@ from raftpi.coordination import (
     unpack_extended,
 )
 from raftpi.errors import ProtocolError
+from raftpi.values.frozen import frozen_dataclass
 
 # The largest value that each setting may have. A key or value is sent in one message, which must
 # pass a Raspberry Pi's Wi-Fi well within an election timeout.
@@ -73,7 +74,7 @@ class CommandRefused(Exception):
     """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class MachineSettings:
     """The state machine's limits, from `[cluster]` in the configuration. All members use the same.
 

@@ -12,13 +12,14 @@ stamp.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import fields
 from enum import Enum
 from typing import Any, get_args
 
 import msgpack
 
 from raftpi.errors import ProtocolError
+from raftpi.values.frozen import frozen_dataclass
 
 VERSION = 1
 # The largest frame that is accepted; a larger one ends its connection. A compare-and-swap has two
@@ -30,14 +31,14 @@ SMALL_BYTES = 4096
 _pack_small: Callable[[object], bytes] = msgpack.Packer().pack
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class DiscoverRequest:
     """Ask for the leader, the members, and a commit index at which a session can begin."""
 
     request_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class CommandRequest:
     """Run a command, packed by `raftpi.command.pack_command`, through the log."""
 
@@ -45,7 +46,7 @@ class CommandRequest:
     command: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class QueryRequest:
     """Answer a query, packed by `raftpi.command.pack_query`, linearizably."""
 
@@ -53,14 +54,14 @@ class QueryRequest:
     query: bytes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class StatusRequest:
     """Ask for the status of this node."""
 
     request_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class TransferRequest:
     """Transfer leadership to node `target`; 0 means the most up-to-date follower."""
 
@@ -68,7 +69,7 @@ class TransferRequest:
     target: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class FaultRequest:
     """Inject faults into this node; they replace those of an earlier request.
 
@@ -88,7 +89,7 @@ class FaultRequest:
     card_is_full: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class CrashRequest:
     """Kill this node as SIGKILL does, and start it again after `down_ms`.
 
@@ -101,7 +102,7 @@ class CrashRequest:
     down_ms: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class IdentifyRequest:
     """Flash the status LED of this board white for `duration_ms`."""
 
@@ -109,7 +110,7 @@ class IdentifyRequest:
     duration_ms: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class MembershipRequest:
     """Change the membership; `verb` is add, learn, remove, promote or replace.
 
@@ -123,7 +124,7 @@ class MembershipRequest:
     force: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EntriesRequest:
     """Ask for log entries `first` to `last`, as far as this node has them (`HeldLog`)."""
 
@@ -132,7 +133,7 @@ class EntriesRequest:
     last: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EntryTimesRequest:
     """Ask when this node received, synced, committed and applied entry `index`."""
 
@@ -140,7 +141,7 @@ class EntryTimesRequest:
     index: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class WatchRequest:
     """Ask for the changes after revision `after`, as soon as there is one.
 
@@ -159,7 +160,7 @@ class WatchRequest:
     lease: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class StateRequest:
     """Ask for keys or locks as they are at one revision, which is at least `revision`.
 
@@ -175,7 +176,7 @@ class StateRequest:
     revision: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class RenewRequest:
     """Renew a lease. Only the leader can, and it rejects the request if the lease has ended."""
 
@@ -183,7 +184,7 @@ class RenewRequest:
     lease: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class UpgradeRequest:
     """Put the highest feature level in force that all members know (`raftpi upgrade finish`).
 
@@ -194,14 +195,14 @@ class UpgradeRequest:
     request_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class TrustRequest:
     """Ask for the text of the trusted.toml that this node uses. Older releases do not answer."""
 
     request_id: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class EndPauseRequest:
     """Let a restored or recovered cluster grant locks now. Older releases do not answer.
 
@@ -234,7 +235,7 @@ Request = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class DiscoverReply:
     """The reply to DiscoverRequest. `leader` is a node id, 0 if none is known.
 
@@ -252,7 +253,7 @@ class DiscoverReply:
     condition: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class SuccessReply:
     """The request is done. `body` is the result of a command, the items found, or a packed status.
 
@@ -266,7 +267,7 @@ class SuccessReply:
     voter_count: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class RejectedReply:
     """Certainly not done, for `reason`; every other node would reject it as well.
 
@@ -278,7 +279,7 @@ class RejectedReply:
     is_denied: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class NotLeaderReply:
     """Certainly not done here, because this node is not the leader. `leader` is a node id or 0.
 
@@ -293,7 +294,7 @@ class NotLeaderReply:
     voter_count: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class UnknownOutcomeReply:
     """The command is in this node's log, but the node is no longer the leader."""
 
@@ -446,7 +447,7 @@ def _fits(type_: object, value: object) -> bool:
     return len(types) == len(value) and all(map(_fits, types, value))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class HeldLog:
     """Log entries that a node has in memory, as (index, term, payload).
 

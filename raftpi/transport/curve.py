@@ -7,7 +7,7 @@ libzmq would accept any key while no authenticator runs.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import zmq
 from zmq.utils import z85
@@ -21,6 +21,7 @@ from raftpi.transport.connection_limit import (
 )
 from raftpi.transport.keys import KeyPair, Trust
 from raftpi.transport.sockets import TOO_MANY_STATUS, Context, Socket, is_readable
+from raftpi.values.frozen import frozen_dataclass
 
 # ZAP domains: connections between members, of clients, and of programs on this machine through a
 # Unix socket, which need no key.
@@ -30,7 +31,7 @@ LOCAL_DOMAIN = "raftpi-local"
 _SHARES = {PEER_DOMAIN: PEER_SHARE, CLIENT_DOMAIN: NETWORK_SHARE, LOCAL_DOMAIN: LOCAL_SHARE}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Credentials:
     """The key pair of this node or client, and the keys that it trusts.
 
@@ -82,7 +83,7 @@ CURVE_KEY_BYTES = 32
 REPORT_LIMIT_COUNT = 100
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class RefusedConnection:
     """A connection that was refused, with its address and public key (Z85, "" without a key)."""
 

@@ -15,7 +15,7 @@ import re
 import stat
 import tomllib
 from contextlib import suppress
-from dataclasses import dataclass, field, fields
+from dataclasses import field, fields
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +25,7 @@ from raftpi.errors import KeyProblem
 from raftpi.formats.endpoint import normal_endpoint
 from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
+from raftpi.values.frozen import frozen_dataclass
 
 KEY_CHARACTERS = 40
 FILE_BYTES = 4096
@@ -43,7 +44,7 @@ class KeyExists(KeyProblem):
     """There is already a file at this path. Keys are never overwritten."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class KeyPair:
     """A public key and its secret key, as Z85 text. `repr` does not show the secret."""
 
@@ -229,7 +230,7 @@ _NAME = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 _NAME_RULE = "1 to 63 letters, digits, dots, dashes or underscores"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class TrustedNode:
     """The public key of a node, and its endpoints for clients and for its status feed."""
 
@@ -240,7 +241,7 @@ class TrustedNode:
     public: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class TrustedClient:
     """The public key of a client; `role` is "admin" or "ordinary"."""
 
@@ -249,7 +250,7 @@ class TrustedClient:
     public: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class Trust:
     """All keys that may connect. Invariant: each public key belongs to one node or client."""
 
@@ -533,7 +534,7 @@ def _version_of(path: Path | None) -> tuple[int, int, int] | None:
     return None if found is None else (found.st_mtime_ns, found.st_ino, found.st_size)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen_dataclass(kw_only=True)
 class ClientKey:
     """The key pair of a client, and the keys of the nodes that it expects.
 

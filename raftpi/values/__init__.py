@@ -1,0 +1,1 @@
+"""How the immutable values of the other modules are defined."""
