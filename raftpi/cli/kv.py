@@ -15,7 +15,7 @@ from raftpi.cli.output import (
     shown,
 )
 from raftpi.errors import RaftpiError, Refused, UsageError
-from raftpi.formats.json_documents import entry_document, json_text
+from raftpi.formats.json_entries import entry_document, json_text
 
 if TYPE_CHECKING:
     from argparse import Namespace

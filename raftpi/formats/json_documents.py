@@ -1,10 +1,9 @@
 """Builds the JSON that the command line, the HTTP gateway and the dashboard share.
 
 `status_document` is one node's full status, as in `raftpi status --json` and `/client/status`.
-`cluster_document` is the state of all nodes for the dashboard. `entry_document` is a stored entry,
-`change_document` a change of one, and `lock_document` a lock. `parse_transaction` reads the JSON of
-a transaction. Users' programs read and write these documents, so names and values must stay as they
-are.
+`cluster_document` is the state of all nodes for the dashboard. `change_document` is a change of a
+key, and `lock_document` a lock. `parse_transaction` reads the JSON of a transaction. Users'
+programs read and write these documents, so names and values must stay as they are.
 """
 
 import binascii
@@ -26,6 +25,7 @@ from raftpi.coordination import (
     ValueIs,
 )
 from raftpi.errors import UsageError
+from raftpi.formats.json_entries import entry_document, json_text
 from raftpi.formats.units import shown_duration
 from raftpi.health.leader import newest_leader
 from raftpi.health.status_led import (
@@ -201,11 +201,6 @@ def all_statuses(
     return {**nodes[home], "nodes": list(nodes.values())}
 
 
-def entry_document(key: bytes, value: bytes, revision: int) -> Document:
-    """Return a key with its value and its revision, the log index of the last write."""
-    return {**json_text("key", key), **json_text("value", value), "revision": revision}
-
-
 def change_document(change: KeyChange) -> Document:
     """Return a change of a key: its entry, or for a deleted one `deleted`, and perhaps `expired`.
 
@@ -229,16 +224,6 @@ def lock_document(lock: LockState) -> Document:
         **(json_text("value", lock.value) if is_held else {"value": None}),
         "waiting": lock.waiting_count,
     }
-
-
-def json_text(name: str, data: bytes) -> Document:
-    """Return {name: text}, or {name: null, name_base64: …} for bytes that are not UTF-8."""
-    try:
-        return {name: data.decode("utf-8")}
-    except UnicodeDecodeError:
-        import base64
-
-        return {name: None, f"{name}_base64": base64.b64encode(data).decode("ascii")}
 
 
 def parse_transaction(document: Mapping[str, object]) -> Transaction:

@@ -16,7 +16,7 @@ from typing import IO, Any, cast
 
 from raftpi.command import Item
 from raftpi.errors import NewerVersion, Refused, UsageError
-from raftpi.formats.json_documents import entry_document
+from raftpi.formats.json_entries import entry_document
 from raftpi.formats.json_input import CHUNK_BYTES, JsonReader, decoded, encoding_of
 from raftpi.recovery.key_documents import (
     FORMAT,

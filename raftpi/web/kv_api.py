@@ -33,7 +33,8 @@ from raftpi.coordination import (
     Watch,
 )
 from raftpi.errors import LeaseLost
-from raftpi.formats.json_documents import Document, entry_document, json_text, parse_transaction
+from raftpi.formats.json_documents import Document, parse_transaction
+from raftpi.formats.json_entries import entry_document, json_text
 from raftpi.formats.units import parse_duration_s
 from raftpi.web.checked_client import CheckedClient
 from raftpi.web.endpoint import (

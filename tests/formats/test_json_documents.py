@@ -22,11 +22,11 @@ from raftpi.formats.json_documents import (
     NodeView,
     change_document,
     cluster_document,
-    entry_document,
     lock_document,
     parse_transaction,
     wear_document,
 )
+from raftpi.formats.json_entries import entry_document
 from raftpi.status import NodeStatus, WearSpan, WearStatus
 
 STATUS = NodeStatus(
