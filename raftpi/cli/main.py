@@ -4,6 +4,8 @@ Every error becomes one line on standard error, without a traceback. This module
 nothing heavy, because the command must start quickly on a Pi Zero 2 W.
 """
 
+import atexit
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -14,13 +16,15 @@ from raftpi.errors import ConfigurationError, RaftpiError
 # The exit codes that a shell reports for a program that SIGINT or SIGPIPE ended.
 INTERRUPTED = 130
 PIPE_CLOSED = 141
+# More objects than the imports of a client create.
+START_OBJECT_COUNT = 100_000
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one subcommand and return its exit code (docs/OPERATIONS.md lists them)."""
     words = list(sys.argv[1:] if argv is None else argv)
     try:
-        code = _run(words)
+        code = _run(words, is_whole_process=argv is None)
         sys.stdout.flush()
     except KeyboardInterrupt:
         code = INTERRUPTED
@@ -35,7 +39,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     return code
 
 
-def _run(words: list[str]) -> int:
+def _run(words: list[str], *, is_whole_process: bool) -> int:
     as_json = _wants_json(words)
     try:
         if _is_daemon(words) and is_linux():
@@ -49,6 +53,8 @@ def _run(words: list[str]) -> int:
         arguments = parse(words)
         # Not every `--json` is ours: `raftpi lock NAME COMMAND --json`.
         as_json = getattr(arguments, "json", as_json)
+        if is_whole_process and arguments.ends_soon:
+            _collect_garbage_rarely()
         return arguments.run(arguments)  # type: ignore[no-any-return]  # set in arguments/
     except SystemExit as finished:
         # argparse has printed the help or the version.
@@ -60,6 +66,16 @@ def _run(words: list[str]) -> int:
         if is_linux():
             raise
         return _report(needs_linux(), as_json=as_json)
+
+
+def _collect_garbage_rarely() -> None:
+    """Let the garbage collector run neither during the imports nor at exit.
+
+    It would find almost nothing, in a quarter of the time of `raftpi get`. It stays enabled,
+    because `raftpi list` may print any number of keys.
+    """
+    gc.set_threshold(START_OBJECT_COUNT)
+    atexit.register(gc.freeze)
 
 
 def _discard_output() -> None:

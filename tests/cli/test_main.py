@@ -1,5 +1,6 @@
 """Help, error messages and exit codes of the command."""
 
+import gc
 import json
 import subprocess
 import sys
@@ -221,3 +222,9 @@ def test_the_daemon_does_not_load_the_parsers() -> None:
         check=True,
     )
     assert done.stdout == "10 True False\n"
+
+
+def test_a_program_that_calls_main_keeps_its_garbage_collector(client: object) -> None:
+    before = gc.get_threshold()
+    main(["get", "mode"])
+    assert gc.get_threshold() == before

@@ -127,6 +127,7 @@ DEFAULTS = {
     "config": None,
     "dir": None,
     "key_file": None,
+    "ends_soon": False,
 }
 
 DESCRIPTION = """\

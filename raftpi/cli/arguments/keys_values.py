@@ -11,6 +11,7 @@ def _kv_command(
     """Add a subcommand whose arguments are keys and values."""
     parser = command(commands, name, text, example, function, aliases=aliases)
     parser.takes_values = True
+    parser.set_defaults(ends_soon=True)
     return parser
 
 
@@ -120,6 +121,7 @@ def add_txn(commands: Commands) -> None:
     text = "run several operations if all conditions hold, or else none"
     txn = command(commands, "txn", text, TXN_EXAMPLE, run.txn)
     txn.description = TXN
+    txn.set_defaults(ends_soon=True)
 
 
 WATCH = """\
