@@ -13,7 +13,7 @@ import pytest
 
 from raftpi.formats.json_input import MAX_PART_COUNT
 from raftpi.local_cluster.cluster import LocalCluster
-from raftpi.local_cluster.processes import HOST, is_free
+from raftpi.local_cluster.processes import HOST, find_base_port, is_free
 from raftpi.web.server import ADDRESS_CONNECTION_COUNT
 from tests.cluster.waiting import wait_until, wait_until_whole
 from tests.cluster.workload import Workload
@@ -49,7 +49,7 @@ class Gateway:
     """The process of a gateway beside the first node of a cluster."""
 
     def __init__(self, cluster: LocalCluster, log: Path) -> None:
-        self.port = next(port for port in range(18_000, 19_000) if is_free(port))
+        self.port = find_base_port(1) + 1  # reserved, so no other test takes it meanwhile
         words = ["raftpi", "web", "--config", cluster.nodes[0].config]
         words += ["--listen", f"{HOST}:{self.port}"]
         with log.open("wb") as said:
