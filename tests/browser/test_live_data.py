@@ -26,8 +26,9 @@ SENSOR = "dashboard/sensor-"
 
 @pytest.fixture
 def client(cluster: LocalCluster) -> Iterator[Client]:
-    """Yield a client. At the end, the store is empty."""
+    """Yield a client. The store is empty at the start and at the end."""
     with Client([node.client for node in cluster.nodes], 20) as client:
+        client.delete_prefix("")
         yield client
         client.delete_prefix("")
 

@@ -87,14 +87,13 @@ def test_one_program_holds_a_lock_and_the_next_one_gets_it_at_once(
 def test_a_lock_is_lost_before_its_time_to_live_is_over(
     cluster: FakeCluster, client: Client
 ) -> None:
-    began_us = clock.now_us()
     lock = client.lock("heater", SHORT_S)
     with pytest.raises(LockLost, match=r"heater is lost: no renewal was confirmed"), lock:
         for node in cluster.nodes.values():
             node.script = silent
         lock.check()
-        while lock.is_held:
-            assert clock.now_us() < began_us + SHORT_S * 1_100_000
+        pass_s(SHORT_S)  # from after the last request that was answered
+        assert not lock.is_held
         with pytest.raises(LockLost):
             lock.check()
     for node in cluster.nodes.values():

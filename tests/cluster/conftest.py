@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.local_cluster.cluster import LocalCluster
+from tests.cluster.waiting import wait_until_whole
 
 
 @pytest.fixture
@@ -31,7 +32,17 @@ def make_cluster(tmp_path: Path) -> Iterator[Callable[..., LocalCluster]]:
 
 @pytest.fixture
 def three(make_cluster: Callable[..., LocalCluster]) -> LocalCluster:
-    """Return three nodes with a leader."""
+    """Return three nodes that follow one leader and have its log."""
     cluster = make_cluster(3)
     cluster.start()
+    wait_until_whole(cluster)
+    return cluster
+
+
+@pytest.fixture
+def steady(make_cluster: Callable[..., LocalCluster]) -> LocalCluster:
+    """Like `three`, with longer election timeouts: a busy machine causes no election."""
+    cluster = make_cluster(3, timing="wifi")
+    cluster.start()
+    wait_until_whole(cluster)
     return cluster

@@ -7,7 +7,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from raftpi.client import Client
 from raftpi.local_cluster.processes import find_base_port
+from raftpi.status import NodeStatus
 from raftpi.transport.keys import (
     KeyPair,
     Trust,
@@ -131,6 +133,11 @@ class GuardedCluster:
         """Stop a daemon, as `systemctl stop` does, and wait for its end."""
         self._processes[node_id].terminate()
         self._processes[node_id].wait(20)
+
+    def statuses(self, timeout_s: float) -> Sequence[NodeStatus]:
+        """Return the statuses of all nodes that answer."""
+        with Client(key=self.key_file("anna"), timeout_s=timeout_s) as anna:
+            return anna.status()
 
     def log(self, node_id: int) -> str:
         """Return the output of a daemon."""

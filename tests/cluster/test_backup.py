@@ -19,6 +19,7 @@ from raftpi.storage.directory import DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.recovery import read_contents
 from tests.cluster.acknowledged import AcknowledgedWrites
+from tests.cluster.waiting import wait_until_whole
 
 pytestmark = pytest.mark.slow
 
@@ -99,6 +100,7 @@ def test_a_backup_is_the_state_at_its_revision_and_a_new_cluster_goes_on_from_it
     contents = [content_of(copy) for copy in copies]
     assert main(["restore", str(copies[1]), "1", *where]) == 1
     assert "pi2 and pi3 still run" in capsys.readouterr().err
+    wait_until_whole(three)
     three.stop_all()
     for revision, found in contents:
         assert found == state_at(three.node(2).data, revision)
@@ -123,6 +125,7 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     with Client(three.endpoints(), timeout_s=30) as client:
         for number in range(5):
             client.put(f"k{number}", "v")
+    wait_until_whole(three)
     for node_id in (1, 2):
         three.kill(node_id)
     capsys.readouterr()

@@ -100,10 +100,10 @@ def garbage_count(cluster: LocalCluster, node_id: int) -> int:
     return sum(status.counters.values()) if status is not None else 0
 
 
-def test_malformed_and_incomplete_client_messages_change_nothing(three: LocalCluster) -> None:
-    leader = wait_until_whole(three)
-    before = garbage_count(three, leader)
-    endpoint = three.node(leader).client
+def test_malformed_and_incomplete_client_messages_change_nothing(steady: LocalCluster) -> None:
+    leader = wait_until_whole(steady)
+    before = garbage_count(steady, leader)
+    endpoint = steady.node(leader).client
     whole = pack_request(CommandRequest(request_id=1, command=b"\xc1" * 50))
     with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
         dealer.linger = 1000
@@ -111,7 +111,7 @@ def test_malformed_and_incomplete_client_messages_change_nothing(three: LocalClu
         for data in (b"", b"\xc1", b"\x00" * 1000, whole[:-10], b"[1, 2, 3]"):
             dealer.send(data)
         dealer.send_multipart([b"a", b"b", b"c"])
-        wait_until(lambda: garbage_count(three, leader) >= before + 6, "garbage is counted")
+        wait_until(lambda: garbage_count(steady, leader) >= before + 6, "garbage is counted")
     host, port = endpoint.removeprefix("tcp://").split(":")
     for data in (
         b"GET / HTTP/1.1\r\n\r\n",
@@ -120,21 +120,21 @@ def test_malformed_and_incomplete_client_messages_change_nothing(three: LocalClu
     ):
         with socket.create_connection((host, int(port)), timeout=5) as raw:
             raw.sendall(data)
-    with Client(three.endpoints()) as client:
+    with Client(steady.endpoints()) as client:
         client.put("alive", "yes")
-    assert wait_until_whole(three) == leader
+    assert wait_until_whole(steady) == leader
 
 
-def test_malformed_messages_to_the_peer_port_change_nothing(three: LocalCluster) -> None:
-    leader = wait_until_whole(three)
-    before = garbage_count(three, leader)
+def test_malformed_messages_to_the_peer_port_change_nothing(steady: LocalCluster) -> None:
+    leader = wait_until_whole(steady)
+    before = garbage_count(steady, leader)
     with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
         dealer.linger = 1000
-        dealer.connect(three.node(leader).peer)
+        dealer.connect(steady.node(leader).peer)
         for data in (b"", b"\xc1", b"\x93\x01\x02\x03", b"\x00" * 100_000):
             dealer.send(data)
-        wait_until(lambda: garbage_count(three, leader) >= before + 4, "garbage is counted")
-    assert wait_until_whole(three) == leader
+        wait_until(lambda: garbage_count(steady, leader) >= before + 4, "garbage is counted")
+    assert wait_until_whole(steady) == leader
 
 
 def test_an_endpoint_of_another_program_is_named_with_exit_code_4() -> None:

@@ -8,7 +8,7 @@ import pytest
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import NodeStatus
-from tests.cluster.waiting import status_of, wait_until, wait_until_whole
+from tests.cluster.waiting import status_of, wait_for_journal, wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
 
@@ -70,9 +70,8 @@ def test_a_flipped_byte_in_a_closed_segment_is_reported_and_repaired(
     assert str(closed) in status(scrubbed, ill).scrub.last_rot
     wait_until(lambda: not closed.exists(), "it is cut away")
     wait_until(lambda: status(scrubbed, ill).needs_person == "", "it is well")
-    log = scrubbed.log(ill).read_text()
-    assert f"has found corruption on the disk: {closed} at offset" in log
-    assert f"has repaired corruption on the disk: {closed}" in log
+    wait_for_journal(scrubbed, ill, f"has found corruption on the disk: {closed} at offset")
+    wait_for_journal(scrubbed, ill, f"has repaired corruption on the disk: {closed}")
     # The damaged data are no longer needed, so the node can start again and has all writes.
     scrubbed.kill(ill)
     scrubbed.start_node(ill)

@@ -12,7 +12,7 @@ from raftpi.errors import Refused
 from raftpi.health.status_led import NEEDS_PERSON, led_state
 from raftpi.local_cluster.cluster import LocalCluster, StopResult
 from raftpi.status import NodeStatus
-from tests.cluster.waiting import status_of, wait_until, wait_until_whole
+from tests.cluster.waiting import status_of, wait_for_journal, wait_until, wait_until_whole
 
 # Long enough to observe the fault on a busy machine.
 DRILL_MS = 3000
@@ -108,7 +108,7 @@ def test_a_leader_with_a_full_disk_transfers_its_leadership_until_the_drill_ends
         wait_for_the_end(cluster, leader, began_s)
         wait_until(lambda: status(cluster, leader).condition == "running", "it has room")
     wait_until_whole(cluster)
-    assert "has space on the disk again" in cluster.log(leader).read_text(encoding="utf-8")
+    wait_for_journal(cluster, leader, "has space on the disk again")
 
 
 def test_a_slow_disk_is_visible_and_delays_no_other_node(

@@ -15,7 +15,7 @@ from urllib.error import HTTPError
 import pytest
 
 from raftpi.local_cluster.cluster import LocalCluster, spawn_gateways, wait_for_gateways
-from tests.cluster.waiting import wait_until
+from tests.cluster.waiting import wait_until, wait_until_online
 
 # Interpreter, server and client. Measured: 40 MB.
 RESIDENT_BYTES = 45_000_000
@@ -27,6 +27,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     try:
         made.start()
         assert wait_for_gateways(made.directory, spawn_gateways(made.directory)) == ()
+        for node in made.nodes:
+            wait_until_online(node.http)
         yield made
     finally:
         made.clean()

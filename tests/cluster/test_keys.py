@@ -19,7 +19,7 @@ from raftpi.transport.peer_protocol import pack_frame
 from raftpi.transport.peer_sockets import PeerSockets
 from tests.cluster.drills import health_check, run_drill
 from tests.cluster.guarded import GuardedCluster
-from tests.cluster.waiting import wait_until
+from tests.cluster.waiting import wait_until, wait_until_whole
 
 
 @pytest.fixture
@@ -99,6 +99,7 @@ def test_clients_without_a_trusted_key_get_an_error_and_change_nothing(
         assert entry is not None
         assert entry.value == b"on"
     public = guarded.clients["mallory"].public
+    wait_until(lambda: "rejects a connection" in guarded.log(1), "pi1 has logged it")
     assert guarded.log(1).count("rejects a connection from 127.0.0.1") == 1
     assert public not in guarded.log(2) or "rejects a connection" in guarded.log(2)
     secrets = [pair.secret for pair in (*guarded.nodes.values(), *guarded.clients.values())]
@@ -164,6 +165,7 @@ def test_a_node_of_a_replaced_cluster_ends(guarded: GuardedCluster) -> None:
     """Node 3 says that it belongs to the cluster that was made from this one."""
     with Client(key=guarded.key_file("anna"), timeout_s=20) as anna:
         anna.put("heating", "on")
+        wait_until_whole(guarded)
         cluster_id = anna.status()[0].cluster_id
     guarded.end(3)
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
@@ -221,7 +223,7 @@ def test_a_reload_accepts_a_new_key_without_losing_a_write(
 
         wait_until(is_linked, "the leader hears node 3 again")
         anna.put("heating", "off")
-    assert "new connections to pi3" in guarded.log(1)
+    wait_until(lambda: "new connections to pi3" in guarded.log(1), "the reload")
 
 
 def test_a_node_gets_another_address_without_a_restart_of_the_others(
@@ -283,7 +285,7 @@ def test_a_fourth_node_joins_without_a_restart_of_the_others(guarded: GuardedClu
             lambda: any(status.id == 4 and status.standing == "voter" for status in anna.status()),
             "node 4 votes",
         )
-    assert "has reloaded the members: pi4 is new" in guarded.log(1)
+    wait_until(lambda: "has reloaded the members: pi4 is new" in guarded.log(1), "the reload")
 
 
 def test_a_configuration_with_a_mistake_changes_nothing(guarded: GuardedCluster) -> None:

@@ -10,7 +10,7 @@ from raftpi.client import Client
 from raftpi.errors import Refused
 from raftpi.local_cluster.cluster import LocalCluster
 from tests.cluster.data_loss import delete_data
-from tests.cluster.waiting import status_of, wait_until, wait_until_whole
+from tests.cluster.waiting import status_of, wait_for_standing, wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
 
@@ -27,12 +27,6 @@ def begin_anew(cluster: LocalCluster, node_id: int) -> None:
     cluster.kill(node_id)
     delete_data(cluster, node_id)
     cluster.start_node(node_id)
-
-
-def standing(cluster: LocalCluster, node_id: int) -> str:
-    """Return the `standing` in the status of this node."""
-    status = status_of(cluster, node_id)
-    return status.standing if status is not None else ""
 
 
 def followers(cluster: LocalCluster) -> tuple[int, list[int]]:
@@ -55,7 +49,8 @@ def test_a_node_with_an_empty_directory_is_replaced_and_votes(
         replace = ("member", "replace", f"pi{forgetful}")
         wait_until(lambda: raftpi(three, *replace) == 0, "it is heard of")
         assert "pi1, pi2, pi3" in capsys.readouterr().out
-        assert standing(three, forgetful) == "voter"
+        wait_for_standing(three, forgetful, "voter")
+        wait_until_whole(three)
         # Its vote counts: with the other node stopped, it is needed for a quorum.
         three.kill(other)
         client.put("after", "1")
@@ -70,10 +65,7 @@ def test_a_removed_member_reports_it_and_the_others_continue(
 ) -> None:
     _, (gone, other) = followers(three)
     assert raftpi(three, "member", "remove", f"pi{gone}") == 0
-    wait_until(lambda: standing(three, gone) == "none", "it knows")
-    status = status_of(three, gone)
-    assert status is not None
-    assert "removed" in status.needs_person
+    assert "removed" in wait_for_standing(three, gone, "none").needs_person
     with Client(three.endpoints()) as client:
         client.put("after", "1")
         begin_anew(three, gone)
@@ -81,9 +73,11 @@ def test_a_removed_member_reports_it_and_the_others_continue(
         add = ("member", "add", f"pi{gone}", "--learner")
         wait_until(lambda: raftpi(three, *add) == 0, "it is heard of")
         assert f"learners: pi{gone}" in capsys.readouterr().out
-        wait_until(lambda: standing(three, gone) == "learner", "it learns")
+        wait_for_standing(three, gone, "learner")
+        wait_until_whole(three)  # the leader, too, must know that it has caught up
         assert raftpi(three, "member", "promote", f"pi{gone}") == 0
-        assert standing(three, gone) == "voter"
+        wait_for_standing(three, gone, "voter")
+        wait_until_whole(three)  # until the change is committed, both old voters are needed
         three.kill(other)
         client.put("again", "2")
 
@@ -94,9 +88,7 @@ def test_a_removed_leader_is_succeeded(three: LocalCluster) -> None:
         write(client, 3)
         assert raftpi(three, "member", "remove", f"pi{leader}") == 0
         client.put("after", "1")
-    status = status_of(three, others[0])
-    assert status is not None
-    assert status.leader in others
+    wait_until(lambda: getattr(status_of(three, others[0]), "leader", 0) in others, "another leads")
     wait_until(lambda: _role(three, leader) != "leader", "it leads no more")
 
 

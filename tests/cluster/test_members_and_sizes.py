@@ -7,7 +7,7 @@ import pytest
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster, StopResult
 from tests.cluster.data_loss import delete_data
-from tests.cluster.waiting import status_of, wait_until, wait_until_whole
+from tests.cluster.waiting import status_of, wait_for_journal, wait_until, wait_until_whole
 from tests.cluster.workload import Workload
 
 
@@ -46,8 +46,8 @@ def test_a_member_with_an_empty_directory_does_not_vote(
         status = status_of(three, forgetful)
         assert status is not None
         assert "the data directory is empty" in status.needs_person
-        assert "has an empty data directory" in three.log(forgetful).read_text()
-        assert "has an empty data directory" in three.log(leader).read_text()
+        wait_for_journal(three, forgetful, "has an empty data directory")
+        wait_for_journal(three, leader, "has an empty data directory")
         client.put("after", "2")
     three.kill(other)
 

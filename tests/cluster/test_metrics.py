@@ -4,6 +4,7 @@ import urllib.request
 from pathlib import Path
 
 from raftpi.local_cluster.cluster import LocalCluster, spawn_gateways, wait_for_gateways
+from tests.cluster.waiting import wait_until_online
 from tests.metrics.promtool import promtool
 
 
@@ -12,6 +13,7 @@ def test_prometheus_can_parse_the_metrics_of_a_real_node(tmp_path: Path) -> None
     try:
         cluster.start()
         assert wait_for_gateways(cluster.directory, spawn_gateways(cluster.directory)) == ()
+        wait_until_online(cluster.nodes[0].http)
         with urllib.request.urlopen(f"{cluster.nodes[0].http}/metrics", timeout=30) as answer:
             text = answer.read().decode()
     finally:

@@ -64,9 +64,7 @@ def test_an_old_member_that_is_started_again_stops_and_can_join(three: LocalClus
     wait_until(lambda: not three.is_running(2), "the old member has stopped")
     assert three.exit_code(2) == DirectoryRefused.exit_code
     assert "raftpi rejoin --force --start" in Path(three.log(2)).read_text()
-    status = status_of(three, 1)
-    assert status is not None
-    assert status.role == "leader"
+    wait_until(lambda: getattr(status_of(three, 1), "role", "") == "leader", "pi1 leads")
     assert run(three, "rejoin", "2", "--force", "--start") == 0
     with Client(three.endpoints(), timeout_s=20) as client:
         assert client.get("key") is not None

@@ -12,7 +12,7 @@ from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.local_cluster.processes import DaemonDied
 from tests.cluster.data_loss import delete_data
-from tests.cluster.waiting import status_of, wait_until, wait_until_whole
+from tests.cluster.waiting import status_of, wait_for_standing, wait_until, wait_until_whole
 
 pytestmark = pytest.mark.slow
 
@@ -90,14 +90,13 @@ def test_a_node_with_an_irreparable_log_returns_as_a_new_replica(
     kept = data_of(three, ill) / "set-aside-1"
     assert told["set_aside"] == str(kept)
     assert min((kept / "log").glob("*.wal")).read_bytes() == rotten
-    after = status_of(three, ill)
-    assert after is not None
-    assert after.standing == "voter"
+    after = wait_for_standing(three, ill, "voter")
     assert after.replica_id != before.replica_id
     assert told["replica_id"] == f"{after.replica_id:016x}"
     assert [m["standing"] for m in told["members"]] == ["voter"] * 3
     assert told["replica_id"] in [m["replica_id"] for m in told["members"]]
     # Its vote counts: with the other node stopped, it is needed for a quorum. It has all writes.
+    wait_until_whole(three)
     three.kill(other)
     with Client(three.endpoints(), timeout_s=20) as client:
         client.put("after", "1")
@@ -146,15 +145,15 @@ def test_with_force_the_node_rejoins_once_there_is_a_quorum(
     three.kill(ill)
     damage(three, ill)
     three.kill(other)
+    # Otherwise the leader may still begin the change.
+    wait_until(lambda: [one.leader for one in three.statuses()] == [0], "nobody leads")
     assert rejoin(three, ill, "--force", "--start", "--timeout", "1") == 4
     assert (data_of(three, ill) / "set-aside-1").exists()
     assert "run this command again" in capsys.readouterr().err
     three.start_node(other)
     assert rejoin(three, ill) == 0
     assert "already runs with an empty directory" in capsys.readouterr().err
-    status = status_of(three, ill)
-    assert status is not None
-    assert status.standing == "voter"
+    wait_for_standing(three, ill, "voter")
 
 
 def test_an_interrupted_rejoin_continues_when_it_is_run_again(
@@ -184,9 +183,7 @@ def test_a_node_with_an_empty_directory_can_rejoin(three: LocalCluster) -> None:
     three.kill(ill)
     delete_data(three, ill)
     assert rejoin(three, ill, "--start") == 0
-    status = status_of(three, ill)
-    assert status is not None
-    assert status.standing == "voter"
+    wait_for_standing(three, ill, "voter")
 
 
 def test_member_replace_waits_for_a_node_that_was_just_started(

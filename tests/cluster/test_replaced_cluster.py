@@ -10,7 +10,7 @@ from raftpi.client import Client
 from raftpi.errors import DirectoryRefused
 from raftpi.health.status_led import NEEDS_PERSON, led_state
 from tests.cluster.guarded import GuardedCluster
-from tests.cluster.waiting import wait_until
+from tests.cluster.waiting import wait_until, wait_until_whole
 
 
 @pytest.mark.slow
@@ -20,6 +20,7 @@ def test_old_boards_with_keys_stop_beside_the_new_cluster(tmp_path: Path) -> Non
     try:
         with Client(key=cluster.key_file("anna"), timeout_s=20) as anna:
             anna.put("heating", "on")
+        wait_until_whole(cluster)  # the new cluster has only what pi1 has
         for node_id in cluster.nodes:
             cluster.end(node_id)
         command = [sys.executable, "-m", "raftpi", "recover", "--new-cluster", "--lost"]

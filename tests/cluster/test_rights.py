@@ -116,7 +116,8 @@ def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: Guarde
         for watch in watches:
             with pytest.raises(PermissionDenied):
                 watch.wait(timeout_s=20)
-        assert "the key bob of rights.toml is also in trusted.toml" in guarded.log(1)
+        warning = "the key bob of rights.toml is also in trusted.toml"
+        wait_until(lambda: warning in guarded.log(1), "pi1 warns")
         for _ in range(3):  # none of them is only counted
             reload(guarded, write='write = ["in/x"]')
         assert guarded.log(1).count("the trusted keys; keys with rights: 1") == 3

@@ -10,9 +10,9 @@ from tests.cluster.waiting import wait_until, wait_until_whole
 PUT_COUNT = 20
 
 
-def test_all_nodes_report_the_times_of_a_put_in_the_right_order(three: LocalCluster) -> None:
-    leader = wait_until_whole(three)
-    with Client(three.endpoints()) as client:
+def test_all_nodes_report_the_times_of_a_put_in_the_right_order(steady: LocalCluster) -> None:
+    leader = wait_until_whole(steady)
+    with Client(steady.endpoints()) as client:
         client.put("before", "the connections stand")
         began_us = time.monotonic_ns() // 1000
         index = client.put("k", "v")
@@ -38,14 +38,14 @@ def test_all_nodes_report_the_times_of_a_put_in_the_right_order(three: LocalClus
         assert times.received_us_ago <= age_us + times.doubt_us
 
 
-def test_only_the_leader_reports_how_long_commits_take(three: LocalCluster) -> None:
-    leader = wait_until_whole(three)
-    with Client(three.endpoints()) as client:
+def test_only_the_leader_reports_how_long_commits_take(steady: LocalCluster) -> None:
+    leader = wait_until_whole(steady)
+    with Client(steady.endpoints()) as client:
         began_us = time.monotonic_ns() // 1000
         for number in range(PUT_COUNT):
             client.put(f"k{number}", "v")
         took_us = time.monotonic_ns() // 1000 - began_us
-    for status in three.statuses():
+    for status in steady.statuses():
         commit = status.commit
         if status.id == leader:
             assert commit.count >= PUT_COUNT

@@ -66,16 +66,16 @@ def test_an_idle_cluster_writes_no_byte_in_ten_minutes(three: LocalCluster) -> N
 
 
 @pytest.mark.slow
-def test_the_status_reports_the_written_bytes_of_puts(three: LocalCluster) -> None:
-    wait_until_whole(three)
+def test_the_status_reports_the_written_bytes_of_puts(steady: LocalCluster) -> None:
+    wait_until_whole(steady)
     pass_time(REFRESHED_S)
-    before = {status.id: status for status in three.statuses()}
-    with Client(three.endpoints()) as client:
+    before = {status.id: status for status in steady.statuses()}
+    with Client(steady.endpoints()) as client:
         for number in range(PUT_COUNT):
             client.put(f"k{number}", b"v" * VALUE_BYTES)
-    wait_until_whole(three)
+    wait_until_whole(steady)
     pass_time(REFRESHED_S)
-    statuses = three.statuses()
+    statuses = steady.statuses()
     assert len(statuses) == len(before)
     for status in statuses:
         wear, was = status.wear.since_start, before[status.id].wear.since_start
