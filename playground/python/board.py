@@ -110,9 +110,10 @@ class ClientChannels:
     def __init__(self, send_reply: Callable[[str, bytes], None]) -> None:
         self._send_reply = send_reply
 
-    def send(self, replies: Sequence[tuple[bytes, bytes]]) -> None:
+    def send(self, replies: Sequence[tuple[bytes, bytes]]) -> Sequence[tuple[bytes, bytes]]:
         for channel, frame in replies:
             self._send_reply(channel.decode(), frame)
+        return ()
 
 
 class StatusChannel:

@@ -6,10 +6,20 @@ from contextlib import suppress
 from itertools import count
 from weakref import WeakSet
 
-from raftpi.client.caller import Caller, CallEvent, OnPending, ReplyReceived, Steps, T, call_event
+from raftpi.client.caller import (
+    Caller,
+    CallEvent,
+    OnPending,
+    ReplyReceived,
+    Steps,
+    T,
+    call_event,
+    is_for_call,
+)
 from raftpi.client.connection_events import AsyncConnections, ConnectionEvent, RequestSent
 from raftpi.client.known_nodes import LatestCluster
 from raftpi.client.retries import ClientCall
+from raftpi.client.streams import Streams
 from raftpi.client.watch_calls import WatchState, revision_call
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.system import clock
@@ -34,6 +44,7 @@ class SharedConnections:
         self._callers: dict[int, AsyncCaller] = {}
         self._ids = count(1)
         self.new_watches = new_watches
+        self.streams = Streams()
         connections.start(self._report)
 
     def next_id(self, caller: "AsyncCaller") -> int:
@@ -52,11 +63,19 @@ class SharedConnections:
             del self._callers[request_id]
         self._connections.cancel(request_ids)
 
+    def end_streams(self) -> None:
+        """Tell the nodes which streams have ended."""
+        if self.streams.ended:
+            self.streams.send_ends(self.send, clock.now_us())
+
     def close(self) -> None:
         self._connections.close()
 
     def _report(self, connection_event: ConnectionEvent) -> None:
         event = call_event(connection_event)
+        if not is_for_call(event, self.streams):
+            self.end_streams()
+            return
         request_id = 0
         if isinstance(event, RequestSent):
             request_id = event.request_id
@@ -84,6 +103,7 @@ class AsyncCaller(Caller):
         """`endpoints`, `is_closing` and `latest`: see `Caller`."""
         super().__init__(endpoints, is_closing, latest)
         self._connections = connections
+        self.streams = connections.streams
         self._request_ids: list[int] = []
         self._events: list[CallEvent] = []
         self._has_news = asyncio.Event()
@@ -105,6 +125,9 @@ class AsyncCaller(Caller):
 
     def wake(self) -> None:
         self._has_news.set()
+
+    def stream_has_news(self) -> None:
+        self.wake()
 
     def ask_leader(
         self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
@@ -156,6 +179,7 @@ class AsyncCaller(Caller):
 
     def _end(self, steps: Steps[T]) -> None:
         steps.close()
+        self.end_streams()
         self._connections.end(self._request_ids)
         self._request_ids, self._events = [], []
 

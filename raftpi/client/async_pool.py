@@ -110,6 +110,17 @@ class AsyncPool:
             self._busy.remove(caller)
             self._idle.append(caller)
 
+    def end_streams(self) -> None:
+        """Tell the nodes soon which streams have ended. Any thread may do this."""
+
+        def end() -> None:
+            if self._connections is not None:
+                self._connections.end_streams()
+
+        if self._loop is not None:
+            with suppress(RuntimeError):  # the event loop is closed
+                self._loop.call_soon_threadsafe(end)
+
     def renewed_leases(self) -> RenewedLeases:
         """Return the leases of this client. From the first call on, they are renewed."""
         if self._lease_caller is None:

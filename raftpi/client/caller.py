@@ -19,6 +19,7 @@ from raftpi.client.connection_events import (
 )
 from raftpi.client.known_nodes import KnownNodes, LatestCluster
 from raftpi.client.retries import SESSION_ID_BITS, ClientCall, ClientSession, RetryingCall
+from raftpi.client.streams import Streams
 from raftpi.errors import ProtocolError, UsageError
 from raftpi.transport.client_protocol import (
     Reply,
@@ -62,11 +63,22 @@ def call_event(event: ConnectionEvent) -> CallEvent:
     return ReplyReceived(endpoint=event.endpoint, reply=reply)
 
 
+def is_for_call(event: CallEvent, streams: Streams) -> bool:
+    """Tell the streams what concerns them. Return False if this event concerns no call."""
+    if isinstance(event, RequestSent):
+        return True
+    if isinstance(event, ReplyReceived) and event.reply is not None:
+        return not streams.take(event.reply)
+    streams.lose(event.endpoint)
+    return True
+
+
 class Caller(ABC):
     """Makes one call at a time, and remembers for the next one what it has learned.
 
     `nodes` is what it knows about the cluster, `session` the session of its writes, and `reasons`
-    why connections failed, by endpoint.
+    why connections failed, by endpoint. `streams` are those on its connections: each event must go
+    through `is_for_call`, and `end_streams` must follow each call.
     """
 
     def __init__(
@@ -89,6 +101,7 @@ class Caller(ABC):
         self.nodes = KnownNodes(endpoints, latest)
         self.session: ClientSession | None = None
         self.is_closing = is_closing
+        self.streams = Streams()
 
     @abstractmethod
     def now_us(self) -> int:
@@ -109,6 +122,14 @@ class Caller(ABC):
     def send(self, endpoint: str, request: Request, now_us: int) -> bool:
         """Do the same as `send_frame` for a request that is not packed yet."""
         return self.send_frame(endpoint, request.request_id, pack_request(request), now_us)
+
+    def stream_has_news(self) -> None:  # noqa: B027
+        """Let the call continue, unless every event on its connections does that anyway."""
+
+    def end_streams(self) -> None:
+        """Tell the nodes which streams have ended."""
+        if self.streams.ended and not self.is_closing():
+            self.streams.send_ends(self.send_frame, self.now_us())
 
     def deadline_us(self, duration_us: int | None) -> int:
         """Return when a time that begins now is over. None means never."""

@@ -23,7 +23,7 @@ from itertools import count
 
 import zmq
 
-from raftpi.client.caller import Caller, Steps, T, call_event
+from raftpi.client.caller import Caller, Steps, T, call_event, is_for_call
 from raftpi.client.connection_events import (
     ConnectionEvent,
     EndpointLost,
@@ -130,14 +130,20 @@ class NodeConnections:
         # Endpoints that were asked for trusted keys and have not answered yet.
         self._asked: set[str] = set()
 
-    def refresh(self) -> None:
-        """Prepare for the next call: drop failed connections and replies to earlier requests."""
+    def refresh(self) -> list[str]:
+        """Prepare for the next call: drop failed connections and replies to earlier requests.
+
+        Return the endpoints of these connections.
+        """
         self._events = []
         self.cancel()
+        failed: list[str] = []
         for endpoint, connection in list(self._connections.items()):
             connection.monitor.drain()
             if not connection.monitor.connected:
                 self._drop(endpoint)
+                failed.append(endpoint)
+        return failed
 
     def cancel(self, request_ids: Collection[int] | None = None) -> None:
         """Discard those of these requests that were not sent yet; by default all."""
@@ -546,7 +552,8 @@ class ClusterConnection(Caller):
 
     def run(self, steps: Steps[T]) -> T:
         """Make a call, and wait in this thread until it has ended."""
-        self._connections.refresh()
+        for endpoint in self._connections.refresh():
+            self.streams.lose(endpoint)
         try:
             until_us = next(steps)
             while True:
@@ -554,8 +561,10 @@ class ClusterConnection(Caller):
                 wait_us = max(0, min(until_us - now_us, MAX_WAIT_US))
                 events = self._connections.poll(-(-wait_us // 1000), now_us)
                 self._wakeup.clear()
-                until_us = steps.send([call_event(event) for event in events])
+                unpacked = map(call_event, events)
+                until_us = steps.send([one for one in unpacked if is_for_call(one, self.streams)])
         except StopIteration as end:
+            self.end_streams()
             result: T = end.value
             return result
         finally:

@@ -528,6 +528,7 @@ def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[No
         after=claim.request,
         lease=claim.lease.lease,
     )
+    watch.wants_stream = False
     # The leader knows of the grant first, and has just answered. If it fails, another node will do.
     watch.endpoint = caller.nodes.endpoint_of(caller.nodes.leader)
     # If it hangs, that must not take much longer than the leases of others live.

@@ -20,6 +20,8 @@ from raftpi.client.known_nodes import LatestCluster
 from raftpi.client.lease_calls import RenewedLeases
 from raftpi.client.lock_holder import Workers
 from raftpi.client.shared_context import keep_untouched, shared_context
+from raftpi.client.streams import Stream
+from raftpi.client.watch_calls import WatchEvent, WatchState, next_event
 from raftpi.errors import RaftpiError, UsageError
 from raftpi.transport.keys import ClientKey
 
@@ -94,13 +96,32 @@ class ConnectionPool:
         with self._connection() as connection:
             return connection.run(call(connection, *args, **kwargs))
 
+    def next_event(self, state: WatchState, timeout_us: int | None) -> WatchEvent | None:
+        """Make the call `watch_calls.next_event`."""
+        with self._connection(state.stream) as connection:
+            return connection.run(next_event(connection, state, timeout_us))
+
+    def end_streams(self) -> None:
+        """Tell the nodes which streams have ended. Busy connections do that after their call."""
+        with self._changed:
+            while connection := next((one for one in self._idle if one.streams.ended), None):
+                self._idle.remove(connection)  # a signal handler may make a call meanwhile
+                self._busy[connection] = threading.get_ident()
+                connection.end_streams()
+                self._take_back(connection, is_usable=True)
+
     @contextmanager
-    def _connection(self) -> Iterator[ClusterConnection]:
-        """Lend a connection to one call: the one that was used last, because it is still open."""
+    def _connection(self, stream: Stream | None = None) -> Iterator[ClusterConnection]:
+        """Lend a connection to one call.
+
+        That is the one that has `stream`, or else the one that was used last: it is still open.
+        """
         with self._changed:
             if self._closing.is_set():
                 raise UsageError("this client is closed; create a new one")
             closing = self._closing
+            if stream is not None:
+                self._idle.sort(key=lambda one: one.streams is stream.owner)
             try:
                 connection = self._idle.pop()
             except IndexError:

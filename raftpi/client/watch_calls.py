@@ -2,7 +2,7 @@
 
 Any node serves a watch from what it has applied. The watch knows up to which revision it has seen
 everything, so another node can continue where the last one has stopped. The functions are calls as
-`caller.py` describes them.
+`caller.py` describes them. A watch that waits asks for a stream of replies: see `streams.py`.
 """
 
 from collections import deque
@@ -14,6 +14,7 @@ from operator import attrgetter
 from raftpi.client.caller import Caller, Steps
 from raftpi.client.debugging import debug
 from raftpi.client.retries import ReadCall, checked, refusal_of
+from raftpi.client.streams import Stream
 from raftpi.command import Get
 from raftpi.coordination import (
     COORDINATION_LEVEL,
@@ -84,6 +85,8 @@ class WatchState:
 
     A call with a short timeout makes no progress if it gives up its request. So it waits for the
     answer until `least_us` after its beginning, and leaves a state that is partly read in `read`.
+
+    The replies in `stream` continue at `after`. Without `wants_stream`, each reply is asked for.
     """
 
     def __init__(
@@ -102,6 +105,8 @@ class WatchState:
         self.least_us = 0
         self.events: deque[WatchEvent] = deque()
         self.read: _StateRead | None = None
+        self.wants_stream = True
+        self.stream: Stream | None = None
         self.callers: list[Caller] = []  # that wait for an event; only the first one asks
         self.endpoint = ""  # of the node that serves it
         self.searched_after = -1  # for which revision this node was found
@@ -128,6 +133,13 @@ class WatchState:
     def is_over(self) -> bool:
         """Return whether the watch was closed."""
         return self.is_closed
+
+    def end_stream(self) -> bool:
+        """Give up the stream and its unread replies. Return False if there is none."""
+        stream, self.stream = self.stream, None
+        if stream is not None:
+            stream.end()
+        return stream is not None
 
     def begin_after(self, revision: int) -> None:
         """Let the watch begin, unless another call has been faster."""
@@ -178,6 +190,8 @@ def next_event(
         state.wake = caller.wake
         while not state.events and _goes_on(caller, state, until_us):
             is_searching = not state.endpoint
+            if is_searching or state.needs_state:
+                state.end_stream()
             if is_searching:
                 yield from _find_node(caller, state, end_us, until_us)
             elif state.needs_state:
@@ -222,16 +236,63 @@ def _goes_on(caller: Caller, state: WatchState, until_us: int) -> bool:
 
 def _wait(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Steps[None]:
     """Let the node wait for changes until `end_us`, and wait for its answer until `until_us`."""
-    left_us = end_us - caller.now_us()
-    wait_us = left_us - MARGIN_US if left_us > 2 * MARGIN_US else left_us
-    yield from _follow(caller, state, max(0, min(wait_us, state.wait_us)), until_us)
+    stream = state.stream
+    if stream is not None and stream.owner is caller.streams:
+        if stream.bodies or (stream.is_open and stream.ends_us <= end_us):
+            yield from _read_stream(caller, state, stream, until_us)
+        # That nothing has changed may be old news, so the node is asked again.
+        if state.events or state.needs_state or not state.endpoint:
+            return
+        if not _goes_on(caller, state, until_us):
+            return
+    state.end_stream()
+    caller.end_streams()
+    now_us = caller.now_us()
+    left_us = end_us - now_us
+    wait_us = min(left_us - MARGIN_US if left_us > 2 * MARGIN_US else left_us, state.wait_us)
+    if wait_us <= 0 or not state.wants_stream:
+        yield from _follow(caller, state, max(0, wait_us), until_us)
+        return
+    request = replace(state.request(state.position(), wait_us), request_id=caller.next_id())
+    stream = state.stream = caller.streams.open(state.endpoint, request, now_us)
+    caller.send(state.endpoint, stream.request, now_us)
+    yield from _read_stream(caller, state, stream, until_us)
+
+
+def _read_stream(caller: Caller, state: WatchState, stream: Stream, until_us: int) -> Steps[None]:
+    """Take the replies that the stream has, or wait for the next one. Raises Refused."""
+    answer_until_us = min(max(stream.ends_us, caller.now_us()) + state.answer_us, until_us)
+    stream.on_news = caller.stream_has_news
+    try:
+        while not stream.has_news() and _goes_on(caller, state, answer_until_us):
+            yield from caller.replies(answer_until_us, lambda: stream.has_news() or state.is_closed)
+    finally:
+        stream.on_news = None
+        if not stream.received_count:  # a request that is not sent yet ends with its call
+            state.end_stream()
+    if stream.rejection is not None:
+        raise refusal_of(stream.rejection)
+    if stream.bodies:
+        state.answered_us, state.has_begun = caller.now_us(), True
+    elif stream.is_lost or not stream.has_news():
+        _note_no_answer(caller, state, until_us, is_lost=stream.is_lost)
+    try:
+        for body in stream.take_bodies():
+            _take(state, unpack_watched(body))
+    except BaseException:  # such as KeyboardInterrupt: the next reply would leave a gap
+        state.end_stream()
+        raise
 
 
 def _follow(caller: Caller, state: WatchState, wait_us: int, until_us: int) -> Steps[None]:
     """Receive the changes that the node knows, or wait for the next one."""
     watched = yield from _changes(caller, state, state.position(), wait_us, until_us)
-    if watched is None:
-        return
+    if watched is not None:
+        _take(state, watched)
+
+
+def _take(state: WatchState, watched: Watched) -> None:
+    """Continue with an answer that begins at the position of the watch."""
     if watched.is_reset and state.searched_after == state.position():
         # It gets no further until it has the state. Only a new cluster has a lower revision.
         state.needs_state, state.after = True, min(state.position(), watched.revision)
@@ -405,7 +466,7 @@ def _ask(
 ) -> Steps[SuccessReply | None]:
     """Return the reply of the node that serves the watch, or None if it gives none in time.
 
-    Then the watch leaves this node, unless only the time of the call is over. Raises Refused.
+    Raises Refused.
     """
     now_us = caller.now_us()
     request = replace(request, request_id=caller.next_id())
@@ -422,13 +483,18 @@ def _ask(
             if isinstance(reply, RejectedReply) and reply.request_id == request.request_id:
                 raise refusal_of(reply)
             is_lost |= reply is None or reply.request_id == request.request_id
+    _note_no_answer(caller, state, until_us, is_lost=is_lost)
+    return None
+
+
+def _note_no_answer(caller: Caller, state: WatchState, until_us: int, *, is_lost: bool) -> None:
+    """Leave the node that has not answered, unless only the time of the call is over."""
     now_us = caller.now_us()
     is_silent = now_us > state.answered_us + state.wait_us + ANSWER_US
     if is_lost or now_us < until_us or is_silent:
         if is_lost or is_silent:
             debug("retries", "trying other nodes: %s does not serve a watch", state.endpoint)
         state.endpoint = ""
-    return None
 
 
 # --- the search for a node --------------------------------------------------------------------

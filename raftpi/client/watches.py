@@ -15,8 +15,8 @@ from raftpi.transport.client_protocol import WATCH_LOCKS
 class Watch:
     """The changes that `Client.watch` returns, as an iterator of `WatchEvent`.
 
-    It needs no thread and no connection while nobody waits for an event. If several threads do
-    that, each event goes to one of them.
+    It needs no thread and no connection of its own while nobody waits for an event. If several
+    threads do that, each event goes to one of them.
     """
 
     def __init__(self, client: PoolOwner, state: WatchState) -> None:
@@ -26,6 +26,10 @@ class Watch:
     @in_brackets
     def __repr__(self) -> str:
         return _description(self._state, is_closed=self._pool.is_closed)
+
+    def __del__(self) -> None:
+        if hasattr(self, "_state"):
+            self._state.end_stream()  # the next call of the client tells the node
 
     def __enter__(self) -> "Watch":
         return self
@@ -49,12 +53,14 @@ class Watch:
         much longer. The keys of a large reset may take several calls, and none is read twice.
         """
         timeout_us = wait_in_us(timeout_s)
-        return self._pool.run(next_event, self._state, timeout_us)
+        return self._pool.next_event(self._state, timeout_us)
 
     def close(self) -> None:
         """End the watch. A thread that waits for an event returns at once."""
         self._state.is_closed = True
         self._state.wake()
+        if self._state.end_stream():
+            self._pool.end_streams()
 
 
 class AsyncWatch:
@@ -66,8 +72,7 @@ class AsyncWatch:
     Without a revision to begin after, the watch begins as soon as the leader answers, and before
     the next read or write of its client. `watch = await client.watch("sensors/")` waits for that.
 
-    If a task is cancelled while it waits for an event, no event is lost. To look for events again
-    and again, use `wait`: unlike a task that is cancelled, it leaves no request at the node.
+    If a task is cancelled while it waits for an event, no event is lost.
     """
 
     def __init__(self, client: AsyncPoolOwner, state: WatchState) -> None:
@@ -77,6 +82,10 @@ class AsyncWatch:
     @in_brackets
     def __repr__(self) -> str:
         return _description(self._state, is_closed=self._pool.is_closed)
+
+    def __del__(self) -> None:
+        if hasattr(self, "_state"):
+            self._end_stream()
 
     def __await__(self) -> "Generator[object, None, AsyncWatch]":
         yield from self._pool.run(start, self._state, self._pool.timeout_us).__await__()
@@ -108,6 +117,11 @@ class AsyncWatch:
         """End the watch. A task that waits for an event returns at once."""
         self._state.is_closed = True
         self._state.wake()
+        self._end_stream()
+
+    def _end_stream(self) -> None:
+        if self._state.end_stream():
+            self._pool.end_streams()
 
 
 def _description(state: WatchState, *, is_closed: bool) -> str:

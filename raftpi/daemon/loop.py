@@ -303,8 +303,7 @@ class Loop:
         """Start disk jobs, reply to clients and publish the status. Keep the events for later."""
         if results.jobs:
             self._disk_queue.run(results.jobs)
-        for client_socket, replies in self._client_handler.take_replies(results.outcomes).items():
-            client_socket.send(replies)
+        self._client_handler.send_replies(results.outcomes)
         self._announcer.update(now_us)
         if self._unlogged_events and not results.events:
             self.write_journal()

@@ -16,6 +16,7 @@ from raftpi.node.interfaces import (
     QueryAnswered,
     RequestOutcome,
     RequestRejected,
+    StreamAnswered,
     TransferStarted,
 )
 from raftpi.node.node import Node
@@ -33,5 +34,6 @@ __all__ = [
     "QueryAnswered",
     "RequestOutcome",
     "RequestRejected",
+    "StreamAnswered",
     "TransferStarted",
 ]

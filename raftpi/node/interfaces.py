@@ -141,6 +141,16 @@ class QueryAnswered:
     body: bytes
 
 
+@dataclass(slots=True)
+class StreamAnswered:
+    """One of the answers to a watch that gets several. `number` counts them from 0."""
+
+    request: object
+    body: bytes
+    number: int
+    is_last: bool
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NotLeader:
     """The request was not executed here. `leader` is a node id, or 0 if no leader is known.
@@ -188,6 +198,7 @@ class MembershipChangeStarted:
 RequestOutcome = (
     CommandCommitted
     | QueryAnswered
+    | StreamAnswered
     | NotLeader
     | RequestRejected
     | OutcomeUnknown

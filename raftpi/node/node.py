@@ -319,15 +319,19 @@ class Node:
             request, change, self._joining_nodes, self.applied_index, now_us
         )
 
-    def watch(self, request: object, watch: Watch, wait_us: int, now_us: int) -> None:
+    def watch(
+        self, request: object, watch: Watch, wait_us: int, now_us: int, more_count: int = 0
+    ) -> None:
         """Answer with a packed `Watched` as soon as there are changes, or after `wait_us`.
 
         The answer is a `QueryAnswered` whose index is the revision up to which it is complete.
+        With `more_count`, see `Watches.add`. A stream of an equal request ends.
         """
+        self.watches.end_stream(request)
         if self.watches.is_full:
             self.reject_as_overloaded(request, now_us)
         elif not self._requests.reject_without_data(request, now_us):
-            self.watches.add(request, watch, wait_us, now_us)
+            self.watches.add(request, watch, wait_us, now_us, more_count)
 
     def read_state(self, request: object, read: StateRead, now_us: int) -> None:
         """Answer with a packed `StatePage` once the wanted revision is applied.

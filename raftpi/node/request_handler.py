@@ -21,6 +21,7 @@ from raftpi.node import (
     OutcomeUnknown,
     QueryAnswered,
     RequestOutcome,
+    StreamAnswered,
     TransferStarted,
 )
 from raftpi.node import RequestRejected as NodeRejected
@@ -56,8 +57,10 @@ from raftpi.transport.client_protocol import (
     UpgradeRequest,
     WatchRequest,
     pack_reply,
+    pack_stream_reply,
     pack_success_reply,
     unpack_frequent_requests,
+    unpack_reply,
     unpack_request,
 )
 
@@ -76,8 +79,8 @@ PackedReply = tuple[bytes, bytes]
 class ReplySocket(Protocol):
     """A socket that has received requests."""
 
-    def send(self, replies: Sequence[PackedReply], /) -> object:
-        """Send replies, without waiting."""
+    def send(self, replies: Sequence[PackedReply], /) -> Sequence[PackedReply]:
+        """Send replies, without waiting. Return those whose client has gone."""
 
 
 # Where a reply goes: the socket that received the request, the client's identity there, and the id
@@ -242,7 +245,7 @@ class RequestHandler:
                 lasting=is_lasting,
             )
             wait_us = min(request.wait_ms * 1000, MAX_WATCH_US)
-            self._node.watch(caller, watch, wait_us, now_us)
+            self._node.watch(caller, watch, wait_us, now_us, request.more_count)
         else:
             read = StateRead(
                 locks=is_lock,
@@ -273,12 +276,21 @@ class RequestHandler:
                 frame = pack_success_reply(
                     request_id, outcome.result, outcome.index, outcome.acks, outcome.voter_count
                 )
+            elif isinstance(outcome, StreamAnswered):
+                frame = pack_stream_reply(request_id, outcome.body, outcome.number, outcome.is_last)
             elif isinstance(outcome, QueryAnswered):
                 frame = pack_success_reply(request_id, outcome.body, outcome.index, 0, 0)
             else:
                 frame = pack_reply(_reply_of(request_id, outcome))
             replies[client_socket].append((identity, frame))
         return replies
+
+    def send_replies(self, outcomes: Sequence[RequestOutcome]) -> None:
+        """Send what `take_replies` returns, and end the streams of clients that have gone."""
+        for client_socket, replies in self.take_replies(outcomes).items():
+            for identity, frame in client_socket.send(replies):
+                caller = (client_socket, identity, unpack_reply(frame).request_id)
+                self._node.watches.end_stream(caller)
 
     def _reply(self, caller: Caller, reply: Reply) -> None:
         client_socket, identity, _ = caller

@@ -1,7 +1,8 @@
 """Requests that wait for changes of keys and locks, or for a revision.
 
-Every node answers them from what it has applied. After each answer the client asks again, from the
-revision where the answer ended, on this node or on another one.
+Every node answers them from what it has applied. After the last answer the client asks again, from
+the revision where that ended, on this node or on another one. A stream is a watch that gets several
+answers. Their number, size and time are limited, so a client that does not read costs little.
 
 A follower learns what is committed with the next entry or heartbeat. While it has watches, it asks
 the leader at once, so that they do not hear of a change one heartbeat late.
@@ -20,7 +21,7 @@ from heapq import heapify, heappop, heappush
 from raftpi.coordination import StateRead, Watch, Watched, pack_watched
 from raftpi.formats import fixed_texts
 from raftpi.node.disk_jobs import NEVER_US
-from raftpi.node.interfaces import QueryAnswered, RequestOutcome, StateMachine
+from raftpi.node.interfaces import QueryAnswered, RequestOutcome, StateMachine, StreamAnswered
 from raftpi.node.rounds import ConfirmedRounds
 from raftpi.raft.driver import Driver, Output
 from raftpi.raft.events import Read
@@ -41,35 +42,53 @@ ROUND_BYTES = 1024 * 1024
 MAX_PAUSE_US = 100_000
 # How many deadlines of answered watches are kept besides those of others.
 OLD_DEADLINE_COUNT = 1_000
+# A stream ends when its answers have this size together.
+STREAM_BYTES = 256 * 1024
 
 # Locks or keys, whether the whole name is given, and the name or its beginning.
 Names = tuple[bool, bool, bytes]
+# Up to which revision it is complete, a packed `Watched`, and whether a stream may go on after it.
+Answer = tuple[int, bytes, bool]
 
 
 class WaitingWatch:
-    """A watch that waits for changes until `until_us`.
+    """A watch that waits for changes after the revision `after`, until `until_us`.
+
+    Watches with equal `wanted` and `after` get the same answer. A stream has got `sent_count`
+    answers with `sent_bytes`, and may get `more_count` besides the first.
 
     `is_foreign`: its revision is above all revisions of this cluster. `is_returned`: see
     `Watches.return_all`.
     """
 
     __slots__ = (
+        "after",
         "is_answered",
         "is_foreign",
         "is_returned",
+        "more_count",
         "names",
         "number",
         "request",
+        "sent_bytes",
+        "sent_count",
         "until_us",
+        "wanted",
         "watch",
     )
 
-    def __init__(self, number: int, request: object, watch: Watch, until_us: int) -> None:
+    def __init__(
+        self, number: int, request: object, watch: Watch, until_us: int, more_count: int
+    ) -> None:
         self.number = number
         self.request = request
         self.watch = watch
         self.names: Names = (watch.locks, watch.exact, watch.prefix)
+        self.wanted = (*self.names, watch.lease, watch.lasting)
+        self.after = watch.after
         self.until_us = until_us
+        self.more_count = more_count
+        self.sent_count = self.sent_bytes = 0
         self.is_foreign = False
         self.is_returned = False
         self.is_answered = False
@@ -105,6 +124,7 @@ class Watches:
         self._ready: deque[WaitingWatch] = deque()
         self._quiet: dict[Names, dict[int, WaitingWatch]] = {}
         self._quiet_index = 0
+        self._streams: dict[object, WaitingWatch] = {}  # by their requests
         # The lengths of all prefixes in `_quiet`, and perhaps of earlier ones.
         self._prefix_lengths: set[int] = set()
         self._deadlines: list[tuple[int, int, WaitingWatch]] = []
@@ -126,14 +146,22 @@ class Watches:
 
     # --- input ------------------------------------------------------------------------------
 
-    def add(self, request: object, watch: Watch, wait_us: int, now_us: int) -> None:
-        """Answer this watch when there are changes, or after `wait_us`."""
+    def add(
+        self, request: object, watch: Watch, wait_us: int, now_us: int, more_count: int = 0
+    ) -> None:
+        """Answer this watch when there are changes, or after `wait_us`.
+
+        With `more_count` it may become a stream, which gets up to that many further answers within
+        this time. They are all `StreamAnswered`.
+        """
         state = self._raft.state
         is_doubtful = state.role is Role.LEADER and watch.after > state.commit_index
         if is_doubtful:  # a round of heartbeats decides
-            wait_us = max(wait_us, state.timing.election_max_us)
+            wait_us, more_count = max(wait_us, state.timing.election_max_us), 0
         self._last_number += 1
-        waiting = WaitingWatch(self._last_number, request, watch, now_us + wait_us)
+        waiting = WaitingWatch(self._last_number, request, watch, now_us + wait_us, more_count)
+        if more_count:
+            self._streams[request] = waiting
         self.count += 1
         self._ready.append(waiting)
         heappush(self._deadlines, (waiting.until_us, waiting.number, waiting))
@@ -143,6 +171,13 @@ class Watches:
         if is_doubtful:
             self.doubtful.add(waiting)
         self._set_due(now_us)
+
+    def end_stream(self, request: object) -> None:
+        """Forget the stream of this request, if there is one, without a further answer."""
+        waiting = self._streams.get(request) if self._streams else None
+        if waiting is not None:
+            self._take_from_quiet(waiting)
+            self._finish(waiting)
 
     def read(self, request: object, read: StateRead, now_us: int) -> None:
         """Answer with the state once the wanted revision is applied."""
@@ -245,7 +280,7 @@ class Watches:
             self._round_began_us = -1
         if self.doubtful.is_waiting:
             for index, waiting in self.doubtful.take(applied_index):
-                if waiting.watch.after > index:
+                if waiting.after > index:
                     waiting.is_foreign = True
                     self._make_ready(waiting)
         if self.count:
@@ -262,35 +297,59 @@ class Watches:
         if not self._quiet:
             machine.take_changed_names()  # from now on, only later changes matter
         self._quiet_index = applied_index
-        answers: dict[Watch, tuple[int, bytes] | None] = {}
+        answers: dict[tuple[object, int], Answer | None] = {}
         count = size_bytes = 0
         for _ in range(min(len(self._ready), CHECK_COUNT)):
             if count >= ROUND_COUNT or size_bytes >= ROUND_BYTES:
                 break
             waiting = self._ready.popleft()
-            watch = waiting.watch
-            if watch not in answers:
-                found = machine.changes_since(watch)
-                answers[watch] = self._packed(found) if found is not None else None
-            answer = answers[watch]
+            if waiting.is_answered:  # a stream that was ended
+                continue
+            question = (waiting.wanted, waiting.after)
+            if question not in answers:
+                found = machine.changes_since(replace(waiting.watch, after=waiting.after))
+                answers[question] = self._packed(found) if found is not None else None
+            answer = answers[question]
             if waiting.is_returned:
-                answer = self._packed(Watched(revision=watch.after))
+                answer = self._packed(Watched(revision=waiting.after))
             elif waiting.is_foreign:
                 answer = self._packed(Watched(revision=applied_index, is_reset=True))
             elif answer is None and now_us >= waiting.until_us:
                 answer = self._packed(Watched(revision=applied_index))
-            if answer is None:
-                self._quiet.setdefault(waiting.names, {})[waiting.number] = waiting
-                self._prefix_lengths.add(len(watch.prefix))
-                continue
-            revision, body = answer
-            self._add_outcome(QueryAnswered(waiting.request, revision, body))
-            waiting.is_answered = True
-            self.count -= 1
-            count += 1
-            size_bytes += len(body)
+            if answer is not None:
+                count += 1
+                size_bytes += len(answer[1])
+                if not self._send(waiting, answer, now_us):
+                    continue
+                if waiting.after < applied_index:  # the answer was full
+                    self._ready.append(waiting)
+                    continue
+            if waiting.names not in self._quiet:
+                self._quiet[waiting.names] = {}
+                self._prefix_lengths.add(len(waiting.watch.prefix))
+            self._quiet[waiting.names][waiting.number] = waiting
         if count:
             self._round_began_us = now_us
+
+    def _send(self, waiting: WaitingWatch, answer: Answer, now_us: int) -> bool:
+        """Give a watch an answer. Return True if it is a stream that goes on."""
+        waiting.after, body, may_go_on = answer
+        number = waiting.sent_count
+        waiting.sent_count += 1
+        waiting.sent_bytes += len(body)
+        is_last = (
+            not may_go_on
+            or number >= waiting.more_count
+            or waiting.sent_bytes >= STREAM_BYTES
+            or now_us >= waiting.until_us
+        )
+        if waiting.more_count:
+            self._add_outcome(StreamAnswered(waiting.request, body, number, is_last))
+        else:
+            self._add_outcome(QueryAnswered(waiting.request, waiting.after, body))
+        if is_last:
+            self._finish(waiting)
+        return not is_last
 
     def _answer_reads(self, machine: StateMachine, applied_index: int, now_us: int) -> None:
         """Answer the reads whose revision is applied, as many as one round may send."""
@@ -313,10 +372,11 @@ class Watches:
                 self._reads.append((request, read, until_us))
                 self._reads_due_us = min(self._reads_due_us, until_us)
 
-    def _packed(self, watched: Watched) -> tuple[int, bytes]:
+    def _packed(self, watched: Watched) -> Answer:
         if self._is_stale:
             watched = replace(watched, is_stale=True)
-        return watched.revision, pack_watched(watched)
+        may_go_on = bool(watched.keys or watched.locks) and not watched.is_stale
+        return watched.revision, pack_watched(watched), may_go_on
 
     # --- internal ---------------------------------------------------------------------------
 
@@ -344,16 +404,28 @@ class Watches:
     def _make_ready(self, waiting: WaitingWatch) -> None:
         """Answer this watch in the next round, even if nothing has changed."""
         waiting.until_us = 0
-        group = self._quiet.get(waiting.names, {})
-        if group.pop(waiting.number, None) is not None:
+        if self._take_from_quiet(waiting):
             self._end_quiet(waiting)
-            if not group:
-                del self._quiet[waiting.names]
+
+    def _take_from_quiet(self, waiting: WaitingWatch) -> bool:
+        """Remove a watch from `_quiet`. Return False if it is not there."""
+        group = self._quiet.get(waiting.names, {})
+        if group.pop(waiting.number, None) is None:
+            return False
+        if not group:
+            del self._quiet[waiting.names]
+        return True
+
+    def _finish(self, waiting: WaitingWatch) -> None:
+        waiting.is_answered = True
+        self.count -= 1
+        if waiting.more_count:
+            del self._streams[waiting.request]
 
     def _end_quiet(self, waiting: WaitingWatch) -> None:
         """Go on where the quiet time of a watch has ended. The history before may be gone."""
-        if waiting.watch.after < self._quiet_index:
-            waiting.watch = replace(waiting.watch, after=self._quiet_index)
+        if waiting.after < self._quiet_index:
+            waiting.after = self._quiet_index
         self._ready.append(waiting)
 
     def _check_contact(self, now_us: int) -> None:

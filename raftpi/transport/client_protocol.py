@@ -9,6 +9,8 @@ A reply to a command says one of three things, and never guesses. `SuccessReply`
 `RejectedReply` or `NotLeaderReply`: this request has not done it. `UnknownOutcomeReply`: it is in a
 log, but the node is no longer the leader; the client may send it to the next leader with the same
 stamp.
+
+Each request gets at most one reply, except for a `WatchRequest` that asks for a stream.
 """
 
 from collections.abc import Callable, Sequence
@@ -149,6 +151,11 @@ class WatchRequest:
     counts as deleted. `prefix` is the beginning of their names, or with `exact` the whole name. The
     body of the reply is a `coordination.Watched`. Without changes it comes after `wait_ms`. `lease`
     is that of `coordination.Watch`, or 0.
+
+    With `more_count`, the node may answer with a stream: a `StreamReply`, and up to that many more
+    for later changes. The last one comes `wait_ms` after the request at the latest. Another
+    WatchRequest with the same id ends the stream. `more_count` is sent only if it is not 0. Older
+    nodes ignore it, and send one `SuccessReply`.
     """
 
     request_id: int
@@ -158,6 +165,7 @@ class WatchRequest:
     after: int
     wait_ms: int
     lease: int = 0
+    more_count: int = 0
 
 
 @frozen_dataclass(kw_only=True)
@@ -302,7 +310,28 @@ class UnknownOutcomeReply:
     leader: int
 
 
-Reply = DiscoverReply | SuccessReply | RejectedReply | NotLeaderReply | UnknownOutcomeReply
+@frozen_dataclass(kw_only=True)
+class StreamReply:
+    """One of the replies to a WatchRequest with `more_count`. `body` is a `coordination.Watched`.
+
+    Each continues at the revision of the one before. `number` counts them from 0, so that the
+    client notices one that was dropped. Only the last one can be stale, a reset or without changes.
+    """
+
+    request_id: int
+    body: bytes
+    number: int
+    is_last: bool
+
+
+Reply = (
+    DiscoverReply
+    | SuccessReply
+    | RejectedReply
+    | NotLeaderReply
+    | UnknownOutcomeReply
+    | StreamReply
+)
 
 _REQUESTS: dict[int, type] = {
     1: DiscoverRequest,
@@ -330,10 +359,11 @@ _REPLIES: dict[int, type] = {
     3: RejectedReply,
     4: NotLeaderReply,
     5: UnknownOutcomeReply,
+    6: StreamReply,
 }
-COMMAND_CODE, QUERY_CODE, _SUCCESS_CODE = 2, 3, 2
-# Their last field was added later, so older releases do not send it.
-_ENDS_WITH_OPTIONAL_FLAG = frozenset({MembershipRequest, RejectedReply})
+COMMAND_CODE, QUERY_CODE, _SUCCESS_CODE, _STREAM_CODE = 2, 3, 2, 6
+# Their last field was added later, so older releases do not send it. Then it has this value.
+_OPTIONAL_LAST: dict[type, int] = {MembershipRequest: False, RejectedReply: False, WatchRequest: 0}
 _CODES: dict[type, int] = {
     **{kind: code for code, kind in _REQUESTS.items()},
     **{kind: code for code, kind in _REPLIES.items()},
@@ -393,6 +423,13 @@ def pack_success_reply(
     return packed
 
 
+def pack_stream_reply(request_id: int, body: bytes, number: int, is_last: bool) -> bytes:
+    """Return the frame of a StreamReply with these fields, faster than `pack_reply`."""
+    pack = _pack_small if len(body) < SMALL_BYTES else msgpack.packb
+    packed: bytes = pack((VERSION, _STREAM_CODE, request_id, body, number, is_last))
+    return packed
+
+
 def unpack_reply(data: bytes) -> Reply:
     """Return the reply in a frame. Raises ProtocolError if it is not valid."""
     reply: Reply = _unpack(data, _REPLIES, "reply")
@@ -402,7 +439,7 @@ def unpack_reply(data: bytes) -> Reply:
 def _pack(value: Request | Reply) -> bytes:
     kind = type(value)
     values = [getattr(value, name) for name in _NAMES[kind]]
-    if kind in _ENDS_WITH_OPTIONAL_FLAG and not values[-1]:
+    if kind in _OPTIONAL_LAST and not values[-1]:
         values.pop()
     packed: bytes = msgpack.packb([VERSION, _CODES[kind], *values])
     return packed
@@ -422,9 +459,10 @@ def _unpack(data: bytes, kinds: dict[int, type], what: str) -> Any:
         raise ProtocolError(f"unknown {what} code {items[1]!r}")
     names = _NAMES[kind]
     values = items[2:]
-    if kind in _ENDS_WITH_OPTIONAL_FLAG and len(values) >= len(names) - 1:
+    if kind in _OPTIONAL_LAST and len(values) >= len(names) - 1:
         required, rest = values[: len(names) - 1], values[len(names) - 1 :]
-        values = (*required, bool(rest) and rest[0] is True)
+        if not rest or not _fits(_TYPES[kind][-1], rest[0]):
+            values = (*required, _OPTIONAL_LAST[kind])
     if len(values) < len(names):
         raise ProtocolError(f"a {kind.__name__} lacks {names[len(values)]}")
     for name, type_, value in zip(names, _TYPES[kind], values, strict=False):

@@ -95,20 +95,22 @@ class ClientSocket:
             return self._receive_with_role(limit, self._standing)
         return self._receive_and_judge(limit, self._standing)
 
-    def send(self, replies: Sequence[tuple[bytes, bytes]]) -> int:
-        """Send replies, each with the identity of its client. Return how many were dropped."""
-        send, dropped_count = self._send, 0
+    def send(self, replies: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+        """Send replies, each with the identity of its client. Return those whose client is gone."""
+        send = self._send
+        for_gone: list[tuple[bytes, bytes]] = []
         for identity, data in replies:
             try:
                 send(identity, MORE)
                 send(data, NO_WAIT)
             except zmq.ZMQError as error:
-                if error.errno not in (zmq.EAGAIN, zmq.EHOSTUNREACH):
+                if error.errno == zmq.EHOSTUNREACH:
+                    for_gone.append((identity, data))
+                elif error.errno != zmq.EAGAIN:
                     raise
-                dropped_count += 1
+                self._dropped_count += 1
         self.on_sent(self._router)
-        self._dropped_count += dropped_count
-        return dropped_count
+        return for_gone
 
     @property
     def receiving_socket(self) -> Socket:

@@ -9,7 +9,7 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.errors import NewerVersion, Refused
-from tests.compatibility.versions import FIRST_RELEASE, LIMIT_S, TODAY, Version
+from tests.compatibility.versions import FIRST_RELEASE, LIMIT_S, RELEASES, TODAY, Version
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 # For tests of the step from feature level 1 to 2.
@@ -217,6 +217,35 @@ def test_watches_need_only_one_upgraded_board(release: Version, directory: Path)
                 assert [(one.value, one.revision) for one in event.changes] == [
                     (leader.encode(), revision)
                 ]
+
+
+WATCHING_PROGRAM = """
+import sys
+from raftpi.client import Client
+
+for endpoint in sys.argv[1:]:
+    with Client(endpoint, 30) as client:
+        for _ in range(2):
+            with client.watch("room") as watch:
+                for number in range(5):
+                    revision = client.put("room", str(number))
+                    assert next(watch).revision == revision
+                assert watch.wait(0) is None
+"""
+
+
+@pytest.mark.parametrize("commit", [one for one in RELEASES if one != FIRST_RELEASE])
+def test_the_clients_of_both_versions_watch_on_nodes_of_both(
+    release: Version, directory: Path
+) -> None:
+    for node, version in zip(NODES, (release, TODAY, release), strict=True):
+        start(directory, node, version)
+    nodes = json.loads((directory / "cluster.json").read_text(encoding="utf-8"))["nodes"]
+    endpoints = [node["client"] for node in nodes]
+    for client in (TODAY, release):
+        client.run("-c", WATCHING_PROGRAM, *endpoints)
+    for node in json.loads(works(directory, "status", "--json"))["nodes"]:
+        assert "garbage from clients" not in node["counters"]
 
 
 def test_a_time_to_live_needs_an_upgraded_leader(release: Version, directory: Path) -> None:

@@ -16,6 +16,7 @@ CAUGHT: dict[str, str] = {
     "directory_not_synced": "seed 5",
     "doubt_ignored": "tests/raft/test_doubt.py::test_a_replica_in_doubt_does_not_campaign",
     "drift_ignored": "seed 4",
+    "dropped_reply_ignored": "seed 4",
     "empty_state_read": "tests/node/test_rare_orders.py::test_a_node_that_has_just_started_does_not_answer_with_an_empty_state",
     "ending_outlives_term": "tests/node/test_rare_orders.py::test_a_leader_that_is_elected_again_ends_a_lease_whose_end_was_lost",
     "expiry_forwarded": "seed 2",

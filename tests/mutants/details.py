@@ -10,6 +10,7 @@ from collections.abc import Callable
 from types import CodeType
 from typing import Any
 
+from raftpi.client.streams import Stream
 from raftpi.kv import first_state
 from raftpi.kv.history import History
 from raftpi.kv.leases import LeaseTable
@@ -118,8 +119,15 @@ mistake(
     "watch_moved_back",
     "a watch that is ahead of its node goes on from the revision of the node",
     Watches._end_quiet,
-    "waiting.watch.after < self._quiet_index",
+    "waiting.after < self._quiet_index",
     "True",
+)
+mistake(
+    "dropped_reply_ignored",
+    "a client goes on with a stream of which it has missed a reply",
+    Stream.receive,
+    "reply.number != self.received_count",
+    "False",
 )
 mistake(
     "whole_name_no_prefix",
@@ -139,8 +147,8 @@ mistake(
     "newest_revision_foreign",
     "a revision that is committed while the leader checks it counts as one of another cluster",
     Watches.answer,
-    "waiting.watch.after > index",
-    "waiting.watch.after >= index",
+    "waiting.after > index",
+    "waiting.after >= index",
 )
 
 # --- feature levels -----------------------------------------------------------------------------

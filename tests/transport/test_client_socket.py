@@ -45,7 +45,7 @@ def test_each_client_gets_the_reply_to_its_request(context: Context) -> None:
     bob.send(b"from bob")
     for identity, data, standing in receive_count(client_socket, 2):
         assert standing is CallerRole.OPEN
-        assert client_socket.send([(identity, b"to " + data[5:])]) == 0
+        assert client_socket.send([(identity, b"to " + data[5:])]) == []
     assert ann.poll(5000)
     assert ann.recv() == b"to ann"
     assert bob.poll(5000)
@@ -137,7 +137,7 @@ def test_replies_to_clients_that_are_gone_are_counted(context: Context) -> None:
     )
     client.close(linger=0)
     wait_for(lambda: client_socket.send([(identity, b"answer")]))
-    assert client_socket.send([(b"nobody", b"answer")]) == 1
+    assert client_socket.send([(b"nobody", b"answer")]) == [(b"nobody", b"answer")]
     assert client_socket.counters()["replies dropped"] >= 2
 
 
@@ -151,7 +151,8 @@ def test_a_client_that_does_not_read_fills_a_bounded_queue(context: Context) -> 
         lambda: client_socket.receive(10), [client_socket.receiving_socket]
     )
     sent_count = 0
-    while not client_socket.send([(identity, bytes(64 * 1024))]):
+    while not client_socket.counters()["replies dropped"]:
+        assert not client_socket.send([(identity, bytes(64 * 1024))])  # it has not gone
         sent_count += 1
         assert sent_count <= CLIENT_HWM + 400  # and the kernel's buffers
 

@@ -111,7 +111,7 @@ def test_a_trusted_client_has_the_role_of_its_key(
     )
     identity, *rest = first_request(encrypted)
     assert rest == [b"request", standing]
-    assert encrypted.client_socket.send([(identity, b"reply")]) == 0
+    assert encrypted.client_socket.send([(identity, b"reply")]) == []
     assert client.poll(5000)
     assert client.recv() == b"reply"
     assert encrypted.refusals == []

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from itertools import count
 from random import Random
 
-from raftpi.client.caller import FOREVER_US, Caller, CallEvent, Steps, T
+from raftpi.client.caller import FOREVER_US, Caller, CallEvent, Steps, T, is_for_call
 from raftpi.client.known_nodes import LatestCluster
 from raftpi.raft.configuration import PROFILES
 from raftpi.transport.client_protocol import Request
@@ -121,6 +121,7 @@ class VirtualCaller(Caller):
             return (yield from steps)
         finally:
             self._slack_us = 0
+            self.end_streams()
             self._cancel()
 
     def sleep(self, span_us: int) -> Steps[None]:
@@ -132,7 +133,8 @@ class VirtualCaller(Caller):
     def end(self) -> None:
         """End the thread at once, as SIGKILL does. Nothing that it does later has an effect."""
         program, self._program = self._program, None
-        self._cancel()
+        for connection in self._connections.values():
+            connection.close()
         if program is not None:
             program.close()
 
@@ -171,7 +173,7 @@ class VirtualCaller(Caller):
     def _continue(self, events: Sequence[CallEvent]) -> None:
         if self._program is None:
             return
-        self._events += events
+        self._events += [event for event in events if is_for_call(event, self.streams)]
         if self._machine.is_paused:
             return
         events, self._events = self._events, []

@@ -10,10 +10,10 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from raftpi.client.caller import CallEvent, call_event
+from raftpi.client.caller import CallEvent, ReplyReceived, call_event
 from raftpi.client.connection_events import EndpointLost, FrameReceived, RequestSent
 from raftpi.node.request_handler import PackedReply
-from raftpi.transport.client_protocol import CallerRole, Request
+from raftpi.transport.client_protocol import CallerRole, Request, StreamReply
 from raftpi.verification.sim.node_driver import SimulatedNode, endpoint_of
 from raftpi.verification.sim.virtual_time import Action, EventScheduler, SeededRandom
 
@@ -43,13 +43,15 @@ class ClientLink:
 
     With `is_cut_off`, nothing passes. With `is_deaf`, only requests do. With `late_us`, half of the
     frames take up to that much longer. `loss` is the probability that a frame is lost, and its
-    connection with it. `role` is that of the client's key.
+    connection with it. `stream_loss` is the probability that a board drops a reply of a stream, as
+    it does when a queue is full. `role` is that of the client's key.
     """
 
     def __init__(self, scheduler: EventScheduler, rng: SeededRandom, loss: float) -> None:
         self.scheduler = scheduler
         self.rng = rng
         self.loss = loss
+        self.stream_loss = 0.0
         self.role = CallerRole.ORDINARY
         self.is_cut_off = False
         self.is_deaf = False
@@ -132,6 +134,7 @@ class ClientConnection:
         self._incarnation = board.incarnation
         self._is_open = False
         self._is_broken = False
+        self._is_closed = False
         self._silent_since_us: int | None = None
         self._unsent: list[tuple[int, bytes]] = []
         self._to_board = _Lane(link, lambda: link.is_cut_off, self._begin_silence)
@@ -151,6 +154,11 @@ class ClientConnection:
     def cancel(self) -> None:
         """Forget the requests that were not sent yet."""
         self._unsent = []
+
+    def close(self) -> None:
+        """End the client's side. What was sent may still arrive."""
+        self.cancel()
+        self._is_closed = True
 
     def _open(self) -> None:
         if self.is_lost:
@@ -172,10 +180,11 @@ class ClientConnection:
 
     # --- the board's end ----------------------------------------------------------------------
 
-    def send(self, replies: Sequence[PackedReply], /) -> None:
-        """Send replies to the client."""
+    def send(self, replies: Sequence[PackedReply], /) -> Sequence[PackedReply]:
+        """Send replies to the client. Return them if the board knows that it has gone."""
         for _, frame in replies:
             self._send_reply(call_event(FrameReceived(endpoint=self._endpoint, data=frame)))
+        return replies if (self._is_closed or self.is_lost) and not self._link.is_cut_off else ()
 
     def process_ended(self) -> None:
         """Let the client find out that no process is at the other end."""
@@ -186,6 +195,9 @@ class ClientConnection:
 
     def _send_reply(self, event: CallEvent) -> None:
         self._observer.answered(event)
+        is_of_stream = isinstance(event, ReplyReceived) and isinstance(event.reply, StreamReply)
+        if is_of_stream and self._link.rng.happens(self._link.stream_loss):
+            return
         if not self._breaks():
             self._to_client.carry(lambda: self._receive(event))
 

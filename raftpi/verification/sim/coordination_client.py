@@ -41,6 +41,8 @@ from raftpi.verification.sim.traffic_checks import TrafficChecks
 from raftpi.verification.sim.virtual_time import EventScheduler, SeededRandom, Violation
 
 KEY_PREFIX = b"key"
+# The probability that a reply to a watcher is dropped.
+STREAM_LOSS = 0.02
 # The only reason for which the cluster may refuse what these programs ask.
 
 
@@ -369,6 +371,7 @@ class Watcher(CoordinationClient):
             after=0,
         )
         ttl_us = self.workload.ttl_us
+        self.machine.link.stream_loss = STREAM_LOSS
         state = yield from self._begin(self.revision if self.rng.happens(0.7) else None)
         kept = [self.revision]
         while True:
@@ -382,6 +385,8 @@ class Watcher(CoordinationClient):
             elif not state.needs_state:
                 self._check(WatchEvent(revision=state.position()))
             if self.busy and self.rng.happens(0.03):
+                if self.revision % 2:  # otherwise its stream goes on beside the new one
+                    state.end_stream()
                 state = yield from self._begin(self.rng.pick(kept))
             if self.busy and self.rng.happens(0.03):
                 yield from self._pause(ttl_us)

@@ -525,8 +525,7 @@ class SimulatedNode:
             elif request is not None:
                 self.outcomes.append(outcome)
         if self._handler is not None:
-            for connection, replies in self._handler.take_replies(for_clients).items():
-                connection.send(replies)
+            self._handler.send_replies(for_clients)
         for event in answers.events:
             self.log_event(event.text)
 
