@@ -5,7 +5,6 @@ No call waits: a client that is gone or does not read loses its replies. Each re
 """
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 
 import zmq
 
@@ -90,10 +89,28 @@ class ClientSocket:
 
     def receive(self, limit: int) -> list[ClientFrame]:
         """Return the requests that have arrived, at most `limit`, without waiting."""
+        frames: list[ClientFrame] = []
+        router, standing = self._router, self._standing
         self.is_drained = True
-        if isinstance(self._standing, CallerRole):
-            return self._receive_with_role(limit, self._standing)
-        return self._receive_and_judge(limit, self._standing)
+        try:
+            # Malformed messages count too, so that a flood of them cannot keep the loop here.
+            for number in range(limit):
+                # Often there is only one request. Then `is_readable` is cheaper than a failed recv.
+                if number == 1 and not is_readable(router):
+                    return frames
+                identity, frame = receive_frame(router)
+                if frame is None:
+                    self._malformed_count += 1
+                    continue
+                role = standing if isinstance(standing, CallerRole) else standing(frame)
+                if role is None or (isinstance(role, Rights) and role.lost_role):
+                    self._untrusted_count += 1
+                if role is not None:
+                    frames.append((identity, frame.bytes, role))
+        except zmq.Again:
+            return frames
+        self.is_drained = False
+        return frames
 
     def send(self, replies: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
         """Send replies, each with the identity of its client. Return those whose client is gone."""
@@ -128,45 +145,6 @@ class ClientSocket:
     def close(self) -> None:
         """Close the socket. The last replies have 200 ms to leave."""
         self._router.close(linger=CLOSE_LINGER_MS)
-
-    def _receive_with_role(self, limit: int, standing: CallerRole) -> list[ClientFrame]:
-        """Receive requests of clients that all have the same role."""
-        frames: list[ClientFrame] = []
-        router = self._router
-        with suppress(zmq.Again):
-            # Malformed messages count too, so that a flood of them cannot keep the loop here.
-            for number in range(limit):
-                # Often there is only one request. Then `is_readable` is cheaper than a failed recv.
-                if number == 1 and not is_readable(router):
-                    return frames
-                identity, data = receive_frame(router)
-                if data is not None:
-                    frames.append((identity, data, standing))
-                else:
-                    self._malformed_count += 1
-            self.is_drained = False
-        return frames
-
-    def _receive_and_judge(self, limit: int, role_of: RoleOf) -> list[ClientFrame]:
-        """Receive requests, and let `role_of` decide about the connection of each.
-
-        Only frames that are not copied have the metadata of their connection. This takes more time.
-        """
-        frames: list[ClientFrame] = []
-        with suppress(zmq.Again):
-            for _ in range(limit):
-                parts = self._router.recv_multipart(zmq.DONTWAIT, copy=False)
-                standing = role_of(parts[1]) if len(parts) == 2 else None
-                if standing is not None:
-                    frames.append((parts[0].bytes, parts[1].bytes, standing))
-                    if isinstance(standing, Rights) and standing.lost_role:
-                        self._untrusted_count += 1
-                elif len(parts) == 2:
-                    self._untrusted_count += 1
-                else:
-                    self._malformed_count += 1
-            self.is_drained = False
-        return frames
 
 
 _bind = bind  # in the constructor, `bind` is an argument

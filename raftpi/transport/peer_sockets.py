@@ -294,11 +294,10 @@ class PeerSockets:
         """Return the frames that have arrived, at most `limit`, without waiting."""
         frames: list[PeerFrame] = []
         self.is_drained = True
-        receive_one = self._receive_plain if self._credentials is None else self._receive_encrypted
         # Malformed frames count too, so that a flood of them cannot keep the loop here.
         for _ in range(limit):
             try:
-                frame = receive_one()
+                frame = self._receive_one()
             except zmq.Again:
                 break
             if frame is not None:
@@ -358,24 +357,18 @@ class PeerSockets:
         self._addresses.close()
         self._router.close()
 
-    def _receive_plain(self) -> PeerFrame | None:
-        _, data = receive_frame(self._router)
-        if data is None:
+    def _receive_one(self) -> PeerFrame | None:
+        _, frame = receive_frame(self._router)
+        if frame is None:
             self._malformed_count += 1
             return None
-        return PeerFrame(node_id=UNKNOWN_SENDER, data=data)
-
-    def _receive_encrypted(self) -> PeerFrame | None:
-        # Only a frame that is not copied has the metadata of its connection.
-        parts = self._router.recv_multipart(zmq.DONTWAIT, copy=False)
-        if len(parts) != 2:
-            self._malformed_count += 1
-            return None
-        node_id = self._node_ids.get(user_of(parts[1]), UNKNOWN_SENDER)
-        if node_id == UNKNOWN_SENDER:
+        if self._credentials is None:
+            return PeerFrame(node_id=UNKNOWN_SENDER, data=frame.bytes)
+        node_id = self._node_ids.get(user_of(frame))
+        if node_id is None:
             self._untrusted_count += 1
             return None
-        return PeerFrame(node_id=node_id, data=parts[1].bytes)
+        return PeerFrame(node_id=node_id, data=frame.bytes)
 
     def _refresh_one(self, node_id: int, bulk: bool, now_us: int) -> bool:
         """Open, replace or close one connection if necessary. Return whether that was done."""

@@ -94,17 +94,17 @@ def is_readable(socket: Socket) -> bool:
     return int(socket.getsockopt(zmq.EVENTS)) & _POLLIN != 0
 
 
-def receive_frame(router: Socket) -> tuple[bytes, bytes | None]:
+def receive_frame(router: Socket) -> tuple[bytes, zmq.Frame | None]:
     """Return the identity of the sender, and its message or None if that has several parts.
 
-    Raises zmq.Again if no message has arrived.
+    The message has the metadata of its connection. Raises zmq.Again if no message has arrived.
     """
     identity = router.recv(NO_WAIT)
     # A part that is not copied knows whether another one follows. To ask the socket takes 1 µs.
     first = part = router.recv(NO_WAIT, False)
     while part.more:
         part = router.recv(NO_WAIT, False)
-    return identity, first.bytes if part is first else None
+    return identity, first if part is first else None
 
 
 def use_threads(context: Context, socket: Socket, threads: int) -> None:
