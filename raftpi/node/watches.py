@@ -4,8 +4,8 @@ Every node answers them from what it has applied. After the last answer the clie
 the revision where that ended, on this node or on another one. A stream is a watch that gets several
 answers. Their number, size and time are limited, so a client that does not read costs little.
 
-A follower learns what is committed with the next entry or heartbeat. While it has watches, it asks
-the leader at once, so that they do not hear of a change one heartbeat late.
+A follower learns what is committed with the next entry or heartbeat. While it has watches, it
+requests a read index now and then, so that the leader sends each new commit index at once.
 
 Watches that wait for the same names are in one group, so a change costs no time for those that wait
 for other names. Answers are sent in rounds, and after each round there is a pause that is as long.
@@ -25,13 +25,14 @@ from raftpi.node.interfaces import QueryAnswered, RequestOutcome, StateMachine, 
 from raftpi.node.rounds import ConfirmedRounds
 from raftpi.raft.driver import Driver, Output
 from raftpi.raft.events import Read
+from raftpi.raft.read_index import SERVES_READS_US
 from raftpi.raft.ready import Role
 
 # The read ids from here on belong to watches.
 WATCH_READ_ID = 1 << 60
-# The read with which a follower asks what is committed, and the shortest time between two of them.
+# The read with which a follower asks for commit indexes, and the shortest time between two of them.
 COMMIT_READ_ID = 1 << 59
-COMMIT_READ_US = 2_000
+COMMIT_READ_US = SERVES_READS_US // 2
 # How many watches and reads of the state may wait on one node.
 WAITING_LIMIT_COUNT = 10_000
 # How much is sent in one round, so that heartbeats do not wait for long, and the longest pause.
@@ -133,11 +134,7 @@ class Watches:
         self._is_stale = False
         self._is_behind = False
         self._contact_due_us = 0
-        self._is_asking = False
-        self._next_question_us = 0
-        self._question_pause_us = COMMIT_READ_US
-        self._asked_index = -1
-        self._question_due_us = NEVER_US
+        self._commit_read_due_us = 0
 
     @property
     def is_full(self) -> bool:
@@ -189,42 +186,19 @@ class Watches:
         """Begin the reads that the watches need, perhaps none."""
         if self.doubtful.is_waiting:
             self.doubtful.begin(now_us)
-        self._question_due_us = NEVER_US
-        if self.count and not self._is_asking:
-            state = self._raft.state
-            # The leader has just received the acknowledgement of this entry.
-            is_newer = state.durability.durable_index > state.commit_index
-            if is_newer and state.role is Role.FOLLOWER:
-                self._ask_for_commit(now_us)
-
-    def _ask_for_commit(self, now_us: int) -> None:
-        """Ask the leader what is committed. The heartbeat of this read says it."""
-        if now_us < self._next_question_us:
-            self._question_due_us = self._next_question_us
-            self._set_due(now_us)
-            return
         state = self._raft.state
-        if state.commit_index > self._asked_index:
-            self._asked_index = state.commit_index
-            self._question_pause_us = COMMIT_READ_US
-        else:  # the other disks are slow
-            self._question_pause_us = min(2 * self._question_pause_us, state.timing.heartbeat_us)
-        self._is_asking = True
-        self._next_question_us = now_us + self._question_pause_us
-        self._driver.step(Read(COMMIT_READ_ID), now_us)
+        if (
+            now_us >= self._commit_read_due_us
+            and state.role is Role.FOLLOWER
+            and state.log.last_index > state.commit_index
+        ):
+            self._commit_read_due_us = now_us + COMMIT_READ_US
+            self._driver.step(Read(COMMIT_READ_ID), now_us)
 
     def confirm_reads(self, output: Output) -> None:
         """Note which reads are answered or lost."""
         if self.doubtful.is_waiting:
             self.doubtful.confirm(output)
-        if self._is_asking:
-            is_answered = any(read.read_id == COMMIT_READ_ID for read in output.reads)
-            self._is_asking = not is_answered and COMMIT_READ_ID not in output.reads_lost
-            state = self._raft.state
-            if not self._is_asking and state.durability.durable_index > state.commit_index:
-                # Ask again, instead of waiting for a heartbeat.
-                self._question_due_us = self._next_question_us
-                self.due_us = min(self.due_us, self._question_due_us)
 
     def commands_applied(self, machine: StateMachine, applied_index: int, now_us: int) -> None:
         """Find the watches for which something has changed."""
@@ -265,6 +239,7 @@ class Watches:
 
     def leadership_lost(self) -> None:
         """Forget which revisions may be from another cluster. Another leader decides that."""
+        self._commit_read_due_us = 0
         self.doubtful.take_all()
 
     # --- answers ----------------------------------------------------------------------------
@@ -460,7 +435,7 @@ class Watches:
                 heappop(self._deadlines)
             if self._deadlines:
                 due_us = min(due_us, self._deadlines[0][0])
-            due_us = min(due_us, self._contact_due_us, self._question_due_us)
+            due_us = min(due_us, self._contact_due_us)
             if self._ready:
                 due_us = min(due_us, self._next_round_us)
         self.due_us = due_us

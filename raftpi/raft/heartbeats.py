@@ -7,7 +7,7 @@ elected before that round was sent. This confirms reads (`read_index.py`) and ex
 
 from raftpi.raft import health, leadership_transfer, roles
 from raftpi.raft.configuration import quorum_value
-from raftpi.raft.messages import Heartbeat, HeartbeatResponse
+from raftpi.raft.messages import NO_ROUND, Heartbeat, HeartbeatResponse
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 
@@ -26,19 +26,39 @@ def broadcast(state: ReplicaState) -> int:
     state.timers.heartbeat_us = state.now_us + state.timing.heartbeat_us
     state.leadership.round_sent_us[state.leadership.heartbeat_round] = state.now_us
     for peer in state.peers():
-        matched = state.leadership.progress[peer].match_index
-        state.send(
-            Heartbeat(
-                sender=state.replica_id,
-                receiver=peer,
-                term=state.current_term,
-                round=state.leadership.heartbeat_round,
-                commit_index=min(state.commit_index, matched),
-                leader_commit_index=state.commit_index,
-            )
-        )
+        _send_heartbeat(state, peer, state.leadership.heartbeat_round)
     extend_lease(state)
     return state.leadership.heartbeat_round
+
+
+def send_commit_index(state: ReplicaState) -> None:
+    """Send a new commit index at once to the followers whose clients may be waiting for it.
+
+    The others learn it with the next entry or round, and that saves a message for each write.
+    """
+    for peer, progress in state.leadership.progress.items():
+        if (
+            state.now_us < progress.serves_reads_until_us
+            and min(state.commit_index, progress.match_index) > progress.sent_commit_index
+        ):
+            _send_heartbeat(state, peer, NO_ROUND)
+
+
+def _send_heartbeat(state: ReplicaState, peer: int, heartbeat_round: int) -> None:
+    progress = state.leadership.progress[peer]
+    commit_index = min(state.commit_index, progress.match_index)
+    if state.now_us < progress.serves_reads_until_us:
+        progress.sent_commit_index = commit_index
+    state.send(
+        Heartbeat(
+            sender=state.replica_id,
+            receiver=peer,
+            term=state.current_term,
+            round=heartbeat_round,
+            commit_index=commit_index,
+            leader_commit_index=state.commit_index,
+        )
+    )
 
 
 def on_heartbeat(state: ReplicaState, message: Heartbeat) -> None:
@@ -52,6 +72,8 @@ def on_heartbeat(state: ReplicaState, message: Heartbeat) -> None:
     health.check_acknowledged(state, message.commit_index)
     if state.log.term_at(message.commit_index) == message.term:
         state.advance_commit(message.commit_index)
+    if message.round == NO_ROUND:
+        return
     state.send(
         HeartbeatResponse(
             sender=state.replica_id,

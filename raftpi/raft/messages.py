@@ -15,6 +15,9 @@ from dataclasses import dataclass
 from raftpi.raft.configuration import Configuration
 from raftpi.raft.log import LogEntry, SnapshotMeta
 
+# Rounds of heartbeats are numbered from 1.
+NO_ROUND = 0
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestPreVote:
@@ -116,7 +119,7 @@ class Heartbeat:
 
     `commit_index` is at most the match index of the receiver, which may commit up to there.
     `leader_commit_index` is the leader's own; the receiver only reports in its status how far it
-    lags.
+    lags. With `NO_ROUND`, it is only sent for `commit_index`, and needs no answer.
     """
 
     sender: int

@@ -46,6 +46,7 @@ from raftpi.raft.events import (
 )
 from raftpi.raft.log import LogEntry, RaftLog, SnapshotMeta
 from raftpi.raft.messages import (
+    NO_ROUND,
     AppendEntries,
     AppendEntriesResponse,
     Heartbeat,
@@ -358,7 +359,7 @@ def _answer_stale_term(state: ReplicaState, message: Message) -> None:
                 sender=state.replica_id,
                 receiver=message.sender,
                 term=state.current_term,
-                round=0,
+                round=NO_ROUND,
                 disk_healthy=True,
             )
         )
@@ -426,6 +427,7 @@ def _finish_step(state: ReplicaState) -> Sequence[ChunkWanted]:
         if state.leadership.heartbeat_round == 0:
             # The heartbeats of a new leader follow its no-op entry, which must be written to disk.
             heartbeats.broadcast(state)
+        heartbeats.send_commit_index(state)
         if state.leadership.sends_snapshots:
             return snapshots.take_chunks_wanted(state)
     elif state.reads.waiting:

@@ -17,6 +17,9 @@ from raftpi.raft.messages import RequestReadIndex, RequestReadIndexResponse
 from raftpi.raft.ready import ReadReady, Role
 from raftpi.raft.state import ReplicaState
 
+# After a follower has requested a read index, it gets each new commit index at once for this long.
+SERVES_READS_US = 2_000_000
+
 
 def request(state: ReplicaState, read_id: int, needs_round: bool = False) -> None:
     """Queue a linearizable read. Report it as lost if no leader is known.
@@ -92,6 +95,9 @@ def on_request_read_index(state: ReplicaState, message: RequestReadIndex) -> Non
     """Queue the read of a follower together with the leader's own reads."""
     if state.role is Role.LEADER:
         state.reads.waiting.append((message.sender, message.request_id))
+        progress = state.leadership.progress.get(message.sender)
+        if progress is not None:
+            progress.serves_reads_until_us = state.now_us + SERVES_READS_US
 
 
 def on_request_read_index_response(state: ReplicaState, message: RequestReadIndexResponse) -> None:

@@ -50,6 +50,8 @@ class Progress:
       named, also after that was cleared. See `health.py`.
     - `snapshot_index` and `snapshot_offset`: the next chunk to send in state SNAPSHOT.
       `chunk_sent`: whether the leader waits for the answer to it.
+    - `serves_reads_until_us`: until then the follower gets each new commit index at once.
+      `sent_commit_index` is the last one that it was sent during that time.
 
     Invariant: match_index < next_index.
     """
@@ -71,6 +73,8 @@ class Progress:
         self.snapshot_index = 0
         self.snapshot_offset = 0
         self.chunk_sent = False
+        self.serves_reads_until_us = 0
+        self.sent_commit_index = 0
         # Learners: the current round of catching up (thesis 4.2.1). The end is 0 between rounds.
         self.round_end_index = 0
         self.round_start_us = 0
@@ -99,6 +103,8 @@ class Progress:
             self.snapshot_index,
             self.snapshot_offset,
             self.chunk_sent,
+            self.serves_reads_until_us,
+            self.sent_commit_index,
             self.round_end_index,
             self.round_start_us,
             self.caught_up,

@@ -17,6 +17,7 @@ from raftpi.coordination import (
 from raftpi.node import NotLeader, QueryAnswered
 from raftpi.node.watches import ROUND_COUNT, WAITING_LIMIT_COUNT
 from raftpi.raft.messages import AppendEntries
+from raftpi.raft.read_index import SERVES_READS_US
 from raftpi.raft.state import Limits
 from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.coordination import Session, call, keys, new_cluster, read_keys
@@ -71,8 +72,9 @@ def test_a_follower_does_not_wait_for_a_heartbeat_to_answer_a_watch(are_others_s
         for node_id in (leader, other):
             cluster.boards[node_id].device.sync_us = heartbeat_us // 5
     board = cluster.boards[follower]
-    for _ in range(10):
-        cluster.run_for_us(heartbeat_us // 3)
+    # Often at first, then for longer than the leader remembers a request, then after that time.
+    for pause_us in [heartbeat_us // 3] * 5 + [SERVES_READS_US // 3] * 5 + [2 * SERVES_READS_US]:
+        cluster.run_for_us(pause_us)
         board.outcomes.clear()
         board.watch("watch", keys(b"", cluster.node(follower).applied_index), WAIT_US)
         revision = session.ask(Put(key=b"a", value=b"v")).index

@@ -3,7 +3,8 @@
 from dataclasses import replace
 
 from raftpi.raft.events import ConnectionLost, Propose, Read, TransferLeadership
-from raftpi.raft.messages import Heartbeat, RequestReadIndex, RequestReadIndexResponse
+from raftpi.raft.messages import NO_ROUND, Heartbeat, RequestReadIndex, RequestReadIndexResponse
+from raftpi.raft.read_index import SERVES_READS_US
 from raftpi.raft.ready import Role
 from tests.raft.bench import TIMING, Replica
 
@@ -328,3 +329,69 @@ def test_with_leases_the_target_of_a_transfer_gets_votes_at_once() -> None:
     assert replica.raft.current_term == 2
     replica.request_vote(3, 3, (1, 1), transfer=True)
     assert (replica.raft.current_term, replica.state.voted_for) == (3, 3)
+
+
+def leader_asked_by(peer: int) -> Replica:
+    replica = committed_leader()
+    term = replica.raft.current_term
+    replica.do(RequestReadIndex(sender=peer, receiver=replica.id, term=term, request_id=1))
+    replica.answer_heartbeat(peer)
+    replica.take_sent()
+    return replica
+
+
+def commit_indexes_sent(replica: Replica) -> list[tuple[int, int]]:
+    sent = replica.take_sent(Heartbeat)
+    return [(one.receiver, one.commit_index) for one in sent if one.round == NO_ROUND]
+
+
+def test_only_a_follower_that_serves_reads_gets_a_new_commit_index_at_once() -> None:
+    replica = leader_asked_by(2)
+    replica.do(Propose([b"x"]))
+    replica.sync()
+    assert commit_indexes_sent(replica) == []
+    replica.acknowledge(2, 3)
+    assert commit_indexes_sent(replica) == [(2, 3)]
+    replica.acknowledge(3, 3)
+    assert commit_indexes_sent(replica) == []
+
+
+def test_a_follower_gets_the_commit_index_only_when_it_has_acknowledged_the_entry() -> None:
+    replica = leader_asked_by(2)
+    replica.do(Propose([b"x"]))
+    replica.sync()
+    replica.acknowledge(3, 3)
+    assert replica.state.commit_index == 3
+    assert commit_indexes_sent(replica) == []
+    replica.acknowledge(2, 3)
+    assert commit_indexes_sent(replica) == [(2, 3)]
+
+
+def test_a_follower_that_has_stopped_reading_waits_for_the_next_round_again() -> None:
+    replica = leader_asked_by(2)
+    for _ in range(SERVES_READS_US // TIMING.heartbeat_us):
+        replica.pass_time(TIMING.heartbeat_us)
+        replica.answer_heartbeat(2)
+    replica.do(Propose([b"x"]))
+    replica.sync()
+    replica.acknowledge(2, 3)
+    assert replica.state.commit_index == 3
+    assert commit_indexes_sent(replica) == []
+
+
+def test_a_heartbeat_without_a_round_commits_and_is_not_answered() -> None:
+    follower = Replica(3)
+    follower.append(2, 2, (1, 1), [2])
+    follower.take_sent()
+    follower.receive_heartbeat(2, 2, commit=2, round=NO_ROUND)
+    assert follower.state.commit_index == 2
+    assert follower.take_sent() == []
+
+
+def test_the_answer_of_an_older_release_to_a_heartbeat_without_a_round_confirms_no_read() -> None:
+    replica = leader_asked_by(2)
+    ask(replica, 7)
+    replica.answer_heartbeat(2, round=NO_ROUND)
+    assert not replica.ready.reads
+    replica.answer_heartbeat(2)
+    assert [read.read_id for read in replica.ready.reads] == [7]

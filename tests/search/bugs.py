@@ -7,6 +7,7 @@ import pytest
 from raftpi.raft import (
     election,
     health,
+    heartbeats,
     leadership_transfer,
     raft,
     replication,
@@ -35,6 +36,18 @@ def old_shortcut(patch: pytest.MonkeyPatch) -> None:
         state.current_term = term
 
     patch.setattr(roles, "become_candidate", become_next_candidate)
+
+
+def match_index_sent_as_committed(patch: pytest.MonkeyPatch) -> None:
+    """A heartbeat without a round names what the follower has, committed or not."""
+    send_commit_index = heartbeats.send_commit_index
+
+    def send_match_index(state: ReplicaState) -> None:
+        commit_index, state.commit_index = state.commit_index, state.log.last_index
+        send_commit_index(state)
+        state.commit_index = commit_index
+
+    patch.setattr(heartbeats, "send_commit_index", send_match_index)
 
 
 def lease_after_timeout_now(patch: pytest.MonkeyPatch) -> None:

@@ -7,6 +7,7 @@ compares with searches that drop nothing: no state is missing.
 """
 
 from raftpi.raft.messages import (
+    NO_ROUND,
     AppendEntries,
     AppendEntriesResponse,
     Heartbeat,
@@ -39,13 +40,13 @@ def term_notice(sender: int, receiver: int, term: int) -> HeartbeatResponse:
     others here, so the search need not keep old messages for this purpose.
     """
     return HeartbeatResponse(
-        sender=sender, receiver=receiver, term=term, round=0, disk_healthy=True
+        sender=sender, receiver=receiver, term=term, round=NO_ROUND, disk_healthy=True
     )
 
 
 def is_term_notice(message: Message) -> bool:
     """Return whether a message only says that a newer term exists."""
-    return isinstance(message, HeartbeatResponse) and message.round == 0
+    return isinstance(message, HeartbeatResponse) and message.round == NO_ROUND
 
 
 def is_outdated(message: Message, term: int) -> bool:
@@ -101,7 +102,7 @@ def is_answer_awaited(message: Message, state: ReplicaState) -> bool:
     if isinstance(message, RequestPreVote):
         return state.role is Role.PRE_CANDIDATE and state.current_term == message.term - 1
     if isinstance(message, Heartbeat) and message.term == state.current_term:
-        return not _has_answer(state, message.receiver, message.round)
+        return message.round == NO_ROUND or not _has_answer(state, message.receiver, message.round)
     return True
 
 

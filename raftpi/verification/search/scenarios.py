@@ -63,6 +63,13 @@ def elected(space: StateSpace) -> ClusterState:
     return _step_and_deliver(space, cluster, 0, ("election timeout",))
 
 
+def serves_reads(space: StateSpace) -> ClusterState:
+    """Return `elected` after pi2 has answered a read, while an entry is in flight only to pi2."""
+    cluster = _step_and_deliver(space, space.unlimited(elected(space)), 1, ("read",))
+    cluster = _apply(space, space.unlimited(cluster), 0, ("propose",))
+    return space.limited(space.without_messages_to(3, cluster))
+
+
 def learning(space: StateSpace) -> ClusterState:
     """Return `elected` after pi1 has started to replace pi3 by pi4, which is a learner."""
     cluster = space.unlimited(elected(space))
@@ -303,6 +310,15 @@ SCENARIOS: dict[str, Scenario] = {
         description="any replica is read from while another leader is elected",
         start=elected,
         setting=Setting(interventions=ELECTION | {"read": 1}),
+    ),
+    "commit-index": Scenario(
+        description="a follower that serves reads learns of a commit, and the leader loses a write",
+        start=serves_reads,
+        setting=Setting(
+            interventions=ELECTION | {"restart": 1},
+            lost=(HeartbeatResponse,),
+            rules=WRITES_TAKE_TIME,
+        ),
     ),
     "lease-election": Scenario(
         description="a leader reads by its lease while another one is elected",
