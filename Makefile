@@ -4,7 +4,7 @@
 #   PYTHON=python3.12                            the interpreter
 #   VENV=DIR                                     the virtual environment
 #   PYTEST_ARGS='-k election'                    arguments for pytest; '-n 0 --pdb' for debugging
-#   BENCH_ARGS='--rounds 5 reads_256B_64c'       arguments for bench.compare
+#   BENCH_ARGS='--rounds 1 --rows put'           arguments for bench.compare; the manual stays as it is
 #   GREENHOUSE_S=60                              how long `make greenhouse` takes, in seconds
 
 VENV ?= .venv
@@ -17,7 +17,7 @@ environment := PYTHON='$(PYTHON)' sh scripts/environment.sh '$(VENV)'
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-slow search images test-root test-boards test-gpio lint format coverage soak \
-    service greenhouse mutants bench bench-quick animation pictures playground wheel clean \
+    service greenhouse mutants bench animation pictures playground wheel clean \
     bench-environment demo-environment test-environment \
     browser-environment proxy-environment metrics-environment ansible-environment conda-environment \
     mqtt-environment
@@ -100,12 +100,9 @@ service: test-environment ansible-environment wheel ## (root) Do every task of a
 mutants: test-environment ## Run mutation tests
 	@$(run) tests.mutants
 
-bench: bench-environment ## Compare the speed with etcd, and update the manual (an hour; slow disks need root)
-	@$(run) bench.compare $(BENCH_ARGS)
+bench: bench-environment ## (root) Compare the speed with etcd, and update the manual (15 minutes)
+	@$(run) bench.compare $(or $(BENCH_ARGS),--store)
 	@$(run) bench.report
-
-bench-quick: bench-environment ## Measure the two most important results (a minute)
-	@$(run) bench.quick
 
 animation: test-environment ## Record the README's animation of a pulled cable (15 seconds)
 	@$(run) tests.docs.cable_picture
@@ -129,7 +126,7 @@ clean: ## Delete everything that the other targets created, also .venv
 	@find raftpi tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
 bench-environment: test-environment
-	@sh scripts/bench_peers.sh '$(VENV)/bin/python'
+	@sh scripts/bench_etcd.sh
 
 demo-environment:
 	@$(environment) demo

@@ -1,178 +1,130 @@
-"""Compare raftpi with other systems on this machine, by medians and ratios.
+"""Compare raftpi with etcd on this machine, in alternating rounds.
 
-    python -m bench.compare [--rounds 3] [--seconds 3] [--idle-seconds 600] [--page] [WORK ...]
-
-Without WORK, this runs all workloads, which takes more than an hour. `--page` runs only what
-docs/PERFORMANCE.md shows, with raftpi and etcd. Slow disks and processors need root, and are
-skipped without it. The results are written to bench/results/VERSION.json.
+The board profile and the row `disk` need root. The variable ETCD may name the program etcd.
 """
 
 import argparse
 import os
+import statistics
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
-from typing import Any
 
-from bench import growth, report, results, slow_machines
-from bench.check_perf import check_perf
-from bench.peers.etcd import Etcd
-from bench.peers.floor import Floor
-from bench.peers.peer import NotSupported
-from bench.peers.pysyncobj import Pysyncobj
-from bench.peers.raftpi import Raftpi
-from bench.workloads import WORKLOADS, Workload
+from bench import results
+from bench.disk_image import mounted_image
+from bench.load.connection import Failed
+from bench.rows import PROFILES, ROWS, Profile, Row, Run
+from bench.systems.cluster import Cluster
+from bench.systems.etcd import Etcd
+from bench.systems.raftpi import Raftpi
 
-MAKES: dict[str, Callable[[Path], Any]] = {
-    "raftpi": Raftpi,
-    "etcd": Etcd,
-    "pysyncobj": Pysyncobj,
-    "floor": Floor,
-}
-# A function that starts a system on a slow disk or processor itself, and returns one value.
-MeasureNew = Callable[[Callable[[Path], Any], float], float]
-ON_MACHINES: dict[str, tuple[str, MeasureNew, float]] = {
-    "slow_card_puts_1280B_500c": ("1/s", slow_machines.puts_on_slow_disk, 5),
-    "slow_processor_puts_256B_64c": ("1/s", slow_machines.puts_on_slow_processor, 3),
-    "device_bytes_at_10_per_s": ("B", slow_machines.device_bytes_per_put, 40),
-}
-IDLE = "idle_processor"
-GROWTH = "growth"
-CHECK_PERF = "etcdctl_check_perf"
-NODES = {f"puts_1280B_64c_{count}_nodes": count for count in (3, 5, 7)}
+MakeCluster = Callable[[Path, float], Cluster]
+SYSTEMS: dict[str, MakeCluster] = {"raftpi": Raftpi, "etcd": Etcd}
+ATTEMPT_COUNT = 4
 
 
-def in_turns(measure: Callable[[str], float], rounds: int, label: str) -> dict[str, list[float]]:
-    """Measure all systems in turns. Return one value for each round and system.
+def measure(cluster: Cluster, profile: Profile, row: Row, scale: float = 1.0) -> dict[str, float]:
+    """Return the value of a row, the elections that no fault has caused, and processor times.
 
-    Systems that do not support the workload have no values.
+    If the leader changes, the clients are at the wrong node, so the row is measured again.
     """
-    found: dict[str, list[float]] = {name: [] for name in MAKES}
-    for _ in range(rounds):
-        for name in MAKES:
-            try:
-                value = measure(name)
-            except NotSupported:
-                continue
-            found[name].append(value)
-            print(f"{label:30} {name:10} {value:12.1f}", flush=True)
+    elections = 0
+    for _ in range(ATTEMPT_COUNT):
+        run, term, failure = Run(cluster, profile, row.seconds * scale), cluster.term, None
+        try:
+            value = row.measure(run)
+        except Failed as error:
+            failure = error
+        cluster.disconnect()
+        cluster.settle()
+        if row.is_fault or cluster.term == term:
+            if failure is not None:
+                raise failure
+            costs = {f"{name}_us": cost_us for name, cost_us in run.costs_us.items()}
+            return {"value": value, "elections": elections, **costs}
+        elections += cluster.term - term
+    raise Failed(f"{row.title}: the leader has changed in each of {ATTEMPT_COUNT} attempts")
+
+
+def one_round(
+    make: MakeCluster, profile: Profile, rows: Sequence[str], scale: float
+) -> Iterator[tuple[str, dict[str, float]]]:
+    """Measure each row once. Rows that need the same kind of disk share a new cluster."""
+    for is_own in (False, True):
+        if names := [name for name in rows if ROWS[name].needs_own_disk == is_own]:
+            with (
+                mounted_image() if is_own else nullcontext() as disk,
+                tempfile.TemporaryDirectory(prefix="raftpi-bench-", dir=disk) as directory,
+                make(Path(directory), profile.sync_s) as cluster,
+            ):
+                for name in names:
+                    yield name, measure(cluster, profile, ROWS[name], scale)
+
+
+def compare(
+    systems: dict[str, MakeCluster],
+    profiles: Sequence[str],
+    rows: Sequence[str],
+    round_count: int,
+    scale: float,
+) -> results.Results:
+    """Measure the systems in turns, and print each value."""
+    found: results.Results = {p: {r: {s: {} for s in systems} for r in rows} for p in profiles}
+    for profile in profiles:
+        for number in range(round_count):
+            for system in reversed(systems) if number % 2 else systems:
+                for row, figures in one_round(systems[system], PROFILES[profile], rows, scale):
+                    for name, figure in figures.items():
+                        found[profile][row][system].setdefault(name, []).append(round(figure, 3))
+                    latest = {name: [figure] for name, figure in figures.items()}
+                    print(_line(profile, row, system, latest), flush=True)
     return found
 
 
-def with_fresh_peer(
-    make: Callable[[Path], Any], measure: Callable[[Any, float], float], seconds: float
-) -> float:
-    """Start a system, measure one value, and stop it."""
-    with tempfile.TemporaryDirectory() as directory:
-        peer: Any = make(Path(directory))
-        try:
-            return measure(peer, seconds)
-        finally:
-            peer.close()
+def _line(profile: str, row: str, system: str, figures: dict[str, list[float]]) -> str:
+    medians = {name: statistics.median(values) for name, values in figures.items()}
+    text = f"{profile:6}{row:9}{system:18}{medians['value']:10.2f} {ROWS[row].unit:4}"
+    text += "".join(f" {name}={x:<6.0f}" for name, x in medians.items() if name.endswith("_us"))
+    elections = sum(figures["elections"])
+    return f"{text} ELECTIONS={elections}" if elections else text
 
 
-def peer_rows(names: Sequence[str], rounds: int, seconds: float) -> None:
-    """Run the workloads that need only a running system."""
-    for work in WORKLOADS:
-        if work.name not in names:
-            continue
-
-        def measure(name: str, work: Workload = work) -> float:
-            if not hasattr(MAKES[name], work.needs):
-                raise NotSupported
-            return with_fresh_peer(MAKES[name], work.measure, seconds)
-
-        found = in_turns(measure, 1 if work.is_long else rounds, work.name)
-        results.write([results.row(work.name, work.unit, found)])
-
-
-def machine_rows(names: Sequence[str], rounds: int, seconds: float) -> None:
-    """Run the workloads with a slow disk or processor."""
-    for label, (unit, measure, factor) in ON_MACHINES.items():
-        if label not in names:
-            continue
-        if os.getuid() != 0:
-            print(f"{label:30} skipped: it needs root")
-            continue
-        found = in_turns(
-            lambda name, measure=measure, factor=factor: measure(  # type: ignore[misc]
-                MAKES[name], factor * seconds
-            ),
-            rounds,
-            label,
-        )
-        results.write([results.row(label, unit, found)])
-
-
-def node_rows(names: Sequence[str], rounds: int, seconds: float) -> None:
-    """Compare clusters of three, five and seven nodes."""
-    for label, count in NODES.items():
-        if label not in names:
-            continue
-        [work] = [work for work in WORKLOADS if work.name == "puts_1280B_64c"]
-        found: dict[str, list[float]] = {"raftpi": [], "etcd": []}
-        for _ in range(rounds):
-            for name, make in (("raftpi", Raftpi), ("etcd", Etcd)):
-                of_many = partial(make, nodes=count)
-                found[name].append(with_fresh_peer(of_many, work.measure, seconds))
-                print(f"{label:30} {name:10} {found[name][-1]:12.1f}", flush=True)
-        results.write([results.row(label, "1/s", found)])
-
-
-def idle_rows(seconds: float) -> None:
-    """Measure all idle systems at the same time, raftpi with `wired` and with `wifi` timing."""
-    makes: dict[str, slow_machines.MakePeer] = {
-        "raftpi": Raftpi,
-        "wifi": lambda directory: Raftpi(directory, timing="wifi"),
-        "etcd": Etcd,
-        "pysyncobj": Pysyncobj,
-    }
-    found = {name: [value] for name, value in slow_machines.idle_percent(makes, seconds).items()}
-    print(IDLE, found, flush=True)
-    wifi = found.pop("wifi")
-    unit = "% of a core"
-    results.write(
-        [
-            results.row(IDLE, unit, found),
-            results.row(f"{IDLE}_wifi", unit, {"raftpi": wifi, "etcd": found["etcd"]}),
-        ]
-    )
-
-
-def growth_rows() -> None:
-    """Measure whether puts and starts of raftpi get slower with more data."""
-    rows = [results.row(name, unit, {"raftpi": [value]}) for name, unit, value in growth.figures()]
-    results.write(rows)
+def _system(name: str) -> tuple[str, MakeCluster]:
+    if name not in SYSTEMS and not (Path(name) / "raftpi" / "__main__.py").exists():
+        raise argparse.ArgumentTypeError(f"{name} is not raftpi, etcd or a source tree of raftpi")
+    return name, SYSTEMS.get(name) or partial(Raftpi, tree=Path(name).resolve())
 
 
 def main() -> None:
-    """Run the workloads, save the results, and print the table."""
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else "")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=3.0)
-    parser.add_argument("--idle-seconds", type=float, default=600.0)
-    parser.add_argument("--page", action="store_true")
-    parser.add_argument("works", nargs="*", metavar="WORK")
+    """Print medians, and the ratio of the first system to each other one."""
+    parser = argparse.ArgumentParser(prog="python -m bench.compare", description=__doc__)
+    add = parser.add_argument
+    add("--rows", nargs="+", choices=ROWS, default=list(ROWS))
+    add("--profiles", nargs="+", choices=PROFILES, default=list(PROFILES))
+    add("--systems", nargs="+", type=_system, help="raftpi, etcd, or source trees of raftpi")
+    add("--rounds", type=int, default=5)
+    add("--scale", type=float, default=1.0, help="multiplies the duration of each row")
+    add("--store", action="store_true", help="replace the results that the manual shows")
     options = parser.parse_args()
-    every = [work.name for work in WORKLOADS]
-    every += [*ON_MACHINES, *NODES, CHECK_PERF, IDLE, GROWTH]
-    names = options.works or (list(report.ROWS) if options.page else every)
-    if options.page:
-        del MAKES["pysyncobj"], MAKES["floor"]
-    unknown = sorted(set(names) - set(every))
-    if unknown:
-        parser.error(f"unknown workload: {', '.join(unknown)}; choose from {', '.join(every)}")
-    peer_rows(names, options.rounds, options.seconds)
-    machine_rows(names, options.rounds, options.seconds)
-    node_rows(names, options.rounds, options.seconds)
-    if CHECK_PERF in names:
-        results.write([results.row(CHECK_PERF, "1/s", {"etcd": [check_perf()]})])
-    if IDLE in names:
-        idle_rows(options.idle_seconds)
-    if GROWTH in names:
-        growth_rows()
-    print("\n".join(results.table(results.read())))
+    rows = [name for name in ROWS if name in options.rows]
+    profiles = [name for name in PROFILES if name in options.profiles]
+    if options.store and (options.systems or rows != list(ROWS) or profiles != list(PROFILES)):
+        parser.error("--store needs all rows, profiles and systems")
+    if os.getuid() and ("board" in profiles or "disk" in rows):
+        parser.error("the board profile and the row disk need root")
+
+    found = compare(dict(options.systems or SYSTEMS), profiles, rows, options.rounds, options.scale)
+    if options.store:
+        results.write(found)
+    print("\nMedians; processor time for each operation; the first system divided by this one")
+    for profile, by_row in found.items():
+        for row, by_system in by_row.items():
+            medians = [statistics.median(figures["value"]) for figures in by_system.values()]
+            for place, (system, figures) in enumerate(by_system.items()):
+                ratio = f" ratio={medians[0] / medians[place]:.2f}" if place else ""
+                print(_line(profile, row, system, figures) + ratio)
 
 
 if __name__ == "__main__":

@@ -4,44 +4,28 @@ This needs root, losetup, mkfs.ext4 and mount. The byte counts of processes in /
 what the file system adds, above all its journal. The counters of the device do.
 """
 
+import os
 import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import NamedTuple
 
 SECTOR_BYTES = 512
-# Positions in /sys/block/DEVICE/stat (Documentation/block/stat.rst).
-WRITTEN_SECTORS, FLUSHES = 6, 15
+# The position in /sys/block/DEVICE/stat (Documentation/block/stat.rst).
+WRITTEN_SECTORS = 6
 
 
-class DeviceCounts(NamedTuple):
-    """How many bytes and cache flushes a block device has received."""
-
-    written_bytes: int
-    flush_count: int
-
-    def since(self, before: "DeviceCounts") -> "DeviceCounts":
-        return DeviceCounts(*(now - then for now, then in zip(self, before, strict=True)))
-
-
-class DiskImage:
-    """A mounted image with the directory for the files."""
-
-    def __init__(self, directory: Path, device: str) -> None:
-        self.directory = directory
-        self.device = device
-        self._stat = Path("/sys/block") / Path(device).name / "stat"
-
-    def counts(self) -> DeviceCounts:
-        """Return the counters of the device. Data that is not synced yet is not included."""
-        numbers = [int(number) for number in self._stat.read_text().split()]
-        return DeviceCounts(numbers[WRITTEN_SECTORS] * SECTOR_BYTES, numbers[FLUSHES])
+def written_bytes(directory: Path) -> int:
+    """Sync the file system of this directory, and return what its device has received so far."""
+    _run("sync", "--file-system", str(directory))
+    device = directory.stat().st_dev
+    stat = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(stat.read_text().split()[WRITTEN_SECTORS]) * SECTOR_BYTES
 
 
 @contextmanager
-def mounted_image(size_mib: int = 1024) -> Iterator[DiskImage]:
+def mounted_image(size_mib: int = 1024) -> Iterator[Path]:
     """Create and mount an ext4 with the settings of Raspberry Pi OS (noatime).
 
     Delete it at the end.
@@ -58,7 +42,7 @@ def mounted_image(size_mib: int = 1024) -> Iterator[DiskImage]:
         try:
             _run("mount", "-o", "noatime", device, str(directory))
             try:
-                yield DiskImage(directory, device)
+                yield directory
             finally:
                 _run("umount", str(directory))
         finally:

@@ -1,15 +1,13 @@
 """The processor time and memory of processes."""
 
-import os
+import time
 from pathlib import Path
-
-_TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 
 
 def processor_s(pid: int) -> float:
     """Return the processor time of all threads of a process until now."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) * _TICK_S
+    # The clock of clock_getcpuclockid(3). /proc counts only hundredths of a second.
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def resident_mb(pid: int) -> float:

@@ -1,78 +1,65 @@
-"""Write this version's results to the tables in docs/PERFORMANCE.md and README.md.
+"""Write the stored results to the tables in docs/PERFORMANCE.md and README.md.
 
 python -m bench.report
 """
 
-from collections.abc import Iterable
+import statistics
+from collections.abc import Sequence
 from pathlib import Path
 
 from bench import results
+from bench.rows import PROFILES, ROWS
 
 ROOT = Path(__file__).parents[1]
 BEGIN, END = "<!-- results -->\n", "<!-- end of results -->\n"
-
-# The workloads that users are shown, each with its name in words.
-ROWS = {
-    "sigstop_to_next_write": "leader silent (cable pulled, power cut): time to the next write",
-    "sigkill_to_next_write": "leader's process killed: time to the next write",
-    "put_256B_1c_p50": "one write",
-    "puts_1280B_500c": "writes per second, 500 clients",
-    "slow_processor_puts_256B_64c": "writes per second, 64 clients, a tenth of a core per node",
-    "reads_256B_500c": "linearizable reads per second, 500 clients",
-    "event_p50": "from a write to its event at a watcher",
-    "event_500_watchers_p50": "the same with 500 watchers",
-    "lock_and_release_p50": "get a lock and release it",
-    "device_bytes_at_10_per_s": "bytes that reach a node's disk for a write",
-    "resident_after_overwrites": "memory of a node after 500,000 writes to 1,000 keys",
-    "idle_processor": "processor use of an idle node",
+SYSTEMS = ("raftpi", "etcd")
+SPEEDS = ("silent", "killed", "put", "read", "puts16", "puts500", "event", "watchers", "lock")
+# The profiles and rows of each page.
+PAGES = {
+    ROOT / "docs" / "PERFORMANCE.md": (("board", "bare"), (*SPEEDS, "disk", "memory", "idle")),
+    ROOT / "README.md": (("board",), (*SPEEDS, "memory")),
 }
-HEADLINES = (
-    "sigstop_to_next_write",
-    "sigkill_to_next_write",
-    "put_256B_1c_p50",
-    "puts_1280B_500c",
-    "event_p50",
-    "event_500_watchers_p50",
-    "lock_and_release_p50",
-    "resident_after_overwrites",
-)
-PAGES = {ROOT / "docs" / "PERFORMANCE.md": tuple(ROWS), ROOT / "README.md": HEADLINES}
 
 
-def table(works: Iterable[str]) -> list[str]:
-    """Return the results of these workloads as a Markdown table. The better value is bold."""
-    rows = {row["work"]: row for row in results.read()}
-    lines = ["| | raftpi | etcd |", "|---|---|---|"]
-    for work in works:
-        unit, values = rows[work]["unit"], (rows[work]["raftpi"], rows[work]["etcd"])
-        best = max(values) if unit == "1/s" else min(values)
-        cells = [f"**{_text(v, unit)}**" if v == best else _text(v, unit) for v in values]
-        lines.append(f"| {ROWS[work]} | {' | '.join(cells)} |")
+def table(found: results.Results, profiles: Sequence[str], rows: Sequence[str]) -> list[str]:
+    """Return a Markdown table of medians and ratios, and a note on each unplanned election."""
+    heads = "".join(f" {PROFILES[name].title}: raftpi | etcd | ratio |" for name in profiles)
+    lines, notes = [f"| |{heads}", "|---|" + "---|---|---|" * len(profiles)], []
+    for row in rows:
+        title, unit, cells = ROWS[row].title, ROWS[row].unit, []
+        for profile in profiles:
+            figures = found[profile][row]
+            values = [statistics.median(figures[system]["value"]) for system in SYSTEMS]
+            best = max(values) if unit == "1/s" else min(values)
+            cells += [f"**{_text(v, unit)}**" if v == best else _text(v, unit) for v in values]
+            cells.append(_text(values[0] / values[1], ""))
+            notes += [
+                f"{system} {count:.0f} ({PROFILES[profile].title}, {title})"
+                for system in SYSTEMS
+                if (count := sum(figures[system]["elections"]))
+            ]
+        lines.append(f"| {title} | {' | '.join(cells)} |")
+    if notes:
+        lines += ["", f"Unplanned elections, after which a row was repeated: {'; '.join(notes)}."]
     return lines
 
 
-def with_table(text: str, lines: list[str]) -> str:
-    """Return the page with this table between its markers. Raises ValueError without markers."""
-    before, begin, rest = text.partition(BEGIN)
+def updated(page: Path) -> str:
+    """Return the page with the stored results. Raises ValueError if it has no markers."""
+    before, begin, rest = page.read_text().partition(BEGIN)
     _, end, after = rest.partition(END)
     if not begin or not end:
-        raise ValueError(f"the page has no markers {BEGIN.strip()} and {END.strip()}")
+        raise ValueError(f"{page} has no markers {BEGIN.strip()} and {END.strip()}")
+    lines = table(results.read()["results"], *PAGES[page])
     return before + begin + "\n".join(lines) + "\n" + end + after
 
 
 def _text(value: float, unit: str) -> str:
-    if unit == "us":
-        value, unit = value / 1000, "ms"
     # More than two digits would claim more than a shared machine can measure.
     number = f"{float(f'{value:.2g}'):,g}"
-    return number if unit in ("1/s", "B") else f"{number} {unit}"
-
-
-def main() -> None:
-    """Update the pages."""
-    for page, works in PAGES.items():
-        page.write_text(with_table(page.read_text(), table(works)))
+    return number if unit in ("1/s", "B", "") else f"{number} {unit}"
 
 
 if __name__ == "__main__":
-    main()
+    for each in PAGES:
+        each.write_text(updated(each))

@@ -1,0 +1,87 @@
+"""The requests of raftpi's client."""
+
+import random
+from typing import Any
+
+import msgpack
+
+from bench.load.client import KEY_PREFIX, LEASE_TTL_S, LOCK_NAME, VALUE, Client, Operation, check
+from bench.load.connection import Connection
+from raftpi import command, coordination
+from raftpi.client.watch_calls import WAIT_US
+from raftpi.transport import client_protocol as protocol
+
+_SUCCESS_CODE, _STREAM_CODE = 2, 6
+
+
+def _body(reply: bytes) -> bytes:
+    """Return the body of a SuccessReply, faster than `unpack_reply`. Raises Failed."""
+    _, code, _, body, *_ = msgpack.unpackb(reply)
+    check(code == _SUCCESS_CODE, reply)
+    return body
+
+
+class RaftpiClient(Client):
+    def __init__(self, connection: Connection, number: int) -> None:
+        """Begin a session."""
+        super().__init__(connection, number)
+        discover = protocol.pack_request(protocol.DiscoverRequest(request_id=0))
+        self._revision = protocol.unpack_reply(connection.call(discover)).commit_index
+        self._session_id = random.getrandbits(62) + 1
+        self._sequence = 0
+
+    def put(self) -> Operation:
+        put = command.Put(key=self._next_key(), value=VALUE)
+        reply = yield self._command(command.pack_command, put)
+        check(isinstance(command.unpack_result(_body(reply)), command.Written), reply)
+
+    def get(self) -> Operation:
+        query = command.pack_query(command.Get(key=self._key))
+        reply = yield protocol.pack_request(protocol.QueryRequest(request_id=0, query=query))
+        items, _ = msgpack.unpackb(_body(reply))
+        check([item[1] for item in items] == [VALUE], reply)
+
+    def grant_lease(self) -> Operation:
+        grant = coordination.Transaction(ttl_ms=LEASE_TTL_S * 1000)
+        self._lease = (yield from self._extended(grant, coordination.Changed)).revision
+
+    def lock_and_release(self) -> Operation:
+        lock = coordination.Lock(name=LOCK_NAME, lease=self._lease)
+        held = yield from self._extended(lock, coordination.LockRequested)
+        check(held.token, held)
+        unlock = coordination.Unlock(name=LOCK_NAME, lease=self._lease, request=held.revision)
+        yield from self._extended(unlock, coordination.Changed)
+
+    def watch(self) -> Operation:
+        self.count_events((yield self._watch_request(wait_ms=0)))
+
+    def count_events(self, reply: bytes) -> int:
+        _, code, request_id, body, *rest = msgpack.unpackb(reply)
+        check(code in (_SUCCESS_CODE, _STREAM_CODE) and request_id == self._sequence, reply)
+        number, is_last = rest[:2] if code == _STREAM_CODE else (0, True)
+        check(number == self._reply_count, reply)
+        self._reply_count += 1
+        self._revision, keys, _, is_reset, *_ = msgpack.unpackb(body)
+        check(not is_reset and all(key[1] == VALUE for key in keys), reply)
+        if is_last:
+            self.connection.send(self._watch_request(WAIT_US // 1000))
+        return len(keys)
+
+    def _watch_request(self, wait_ms: int) -> bytes:
+        self._sequence += 1
+        self._reply_count = 0
+        watch = (protocol.WATCH_KEYS, KEY_PREFIX, False, self._revision, wait_ms, 0, 250)
+        return msgpack.packb((protocol.VERSION, 12, self._sequence, *watch))
+
+    def _command(self, pack: Any, operation: object) -> bytes:
+        self._sequence = sequence = self._sequence + 1
+        packed = pack(
+            command.Stamp(self._session_id, sequence, sequence, self._revision), operation
+        )
+        return msgpack.packb((protocol.VERSION, protocol.COMMAND_CODE, sequence, packed))
+
+    def _extended(self, operation: object, expected: type) -> Any:
+        reply = yield self._command(coordination.pack_extended, operation)
+        result = coordination.unpack_extended_result(_body(reply))
+        check(isinstance(result, expected), result)
+        return result

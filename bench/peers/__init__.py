@@ -1,1 +1,0 @@
-"""The systems that are compared: raftpi, etcd, PySyncObj, and a minimal program."""

@@ -1,0 +1,84 @@
+"""Run a program whose syncs take longer: `python slow_sync.py SECONDS PROGRAM [ARGUMENT ...]`.
+
+A seccomp filter stops each system call that syncs, and a second process lets it continue after the
+delay (seccomp_unotify(2)). Unlike LD_PRELOAD, this also works for programs in Go. It needs Linux
+5.19. The program keeps the process id. Files that are opened with O_SYNC are not delayed.
+"""
+
+import ctypes
+import fcntl
+import os
+import platform
+import select
+import struct
+import sys
+import time
+from collections import deque
+from contextlib import suppress
+
+# The numbers of seccomp, fsync, fdatasync and pwritev2.
+CALLS = {"x86_64": (317, 74, 75, 328), "aarch64": (277, 82, 83, 287)}
+# From linux/filter.h, linux/seccomp.h, linux/prctl.h and linux/fs.h.
+LOAD, JUMP_IF_EQUAL, JUMP_IF_SET, RETURN = 0x20, 0x15, 0x45, 0x06
+NUMBER_OFFSET, SIXTH_ARGUMENT_OFFSET = 0, 56
+ALLOW, NOTIFY = 0x7FFF0000, 0x7FC00000
+SET_NO_NEW_PRIVS, SET_MODE_FILTER = 38, 1
+SPEC_ALLOW, NEW_LISTENER, WAIT_KILLABLE_RECV = 4, 8, 32
+RECEIVE, SEND, NOTIFICATION_BYTES, CONTINUE = 0xC0502100, 0xC0182101, 80, 1
+RWF_DSYNC, RWF_SYNC = 2, 4
+
+
+def stop_syncs() -> int:
+    """Install the filter in this process, and return the descriptor of its notifications."""
+    seccomp, fsync, fdatasync, pwritev2 = CALLS[platform.machine()]
+    steps = [
+        (LOAD, 0, 0, NUMBER_OFFSET),
+        (JUMP_IF_EQUAL, 5, 0, fsync),
+        (JUMP_IF_EQUAL, 4, 0, fdatasync),
+        (JUMP_IF_EQUAL, 0, 2, pwritev2),
+        (LOAD, 0, 0, SIXTH_ARGUMENT_OFFSET),
+        (JUMP_IF_SET, 1, 0, RWF_DSYNC | RWF_SYNC),
+        (RETURN, 0, 0, ALLOW),
+        (RETURN, 0, 0, NOTIFY),
+    ]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    program = struct.pack("HP", len(steps), ctypes.addressof(code))
+    libc = ctypes.CDLL(None, use_errno=True)
+    libc.prctl(SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+    flags = SPEC_ALLOW | NEW_LISTENER | WAIT_KILLABLE_RECV
+    listener = libc.syscall(seccomp, SET_MODE_FILTER, flags, program)
+    if listener < 0:
+        raise OSError(ctypes.get_errno(), "cannot install the seccomp filter")
+    return listener
+
+
+def delay_syncs(listener: int, delay_s: float, pidfd: int) -> None:
+    """Let each sync continue after the delay, until the process of `pidfd` has ended."""
+    waiting: deque[tuple[float, bytes]] = deque()
+    while True:
+        wait_s = max(0.0, waiting[0][0] - time.monotonic()) if waiting else None
+        ready, _, _ = select.select([listener, pidfd], [], [], wait_s)
+        if pidfd in ready:
+            return
+        with suppress(FileNotFoundError):  # a signal has interrupted the call
+            if ready:
+                notification = fcntl.ioctl(listener, RECEIVE, bytes(NOTIFICATION_BYTES))
+                waiting.append((time.monotonic() + delay_s, notification[:8]))
+            else:
+                fcntl.ioctl(
+                    listener, SEND, waiting.popleft()[1] + struct.pack("qiI", 0, 0, CONTINUE)
+                )
+
+
+def main() -> None:
+    pidfd, listener = os.pidfd_open(os.getpid()), stop_syncs()
+    if os.fork():
+        os.execvp(sys.argv[2], sys.argv[2:])
+    # This process ends a moment after the program, and must not keep its file system busy.
+    os.chdir("/")
+    os.closerange(0, 3)
+    delay_syncs(listener, float(sys.argv[1]), pidfd)
+
+
+if __name__ == "__main__":
+    main()
