@@ -139,12 +139,13 @@ def failover_ms(fault: signal.Signals, run: Run) -> float:
         # After a moment at rest, the fault comes at any time between two heartbeats.
         time.sleep(random.uniform(0.2, 0.4))
         os.kill(pids[cluster.leader], fault)
-        outcome = loop.first_put(clients)
-    if fault == signal.SIGSTOP:
-        os.kill(pids[cluster.leader], signal.SIGCONT)
-    else:
-        cluster.kill(cluster.leader)
-    return outcome.duration_s * 1000
+        try:
+            return loop.first_put_s(clients) * 1000
+        finally:
+            if fault == signal.SIGSTOP:
+                os.kill(pids[cluster.leader], signal.SIGCONT)
+            else:
+                cluster.kill(cluster.leader)
 
 
 class Row(NamedTuple):

@@ -116,8 +116,8 @@ def events(writer: Client, watchers: Sequence[Client], seconds: float) -> Outcom
     return Outcome(put_count, time.perf_counter() - start_s, times_s)
 
 
-def first_put(clients: Sequence[Client]) -> Outcome:
-    """Let all clients try to write again and again. Measure the time until one succeeds.
+def first_put_s(clients: Sequence[Client]) -> float:
+    """Let all clients try to write again and again. Return the time until one succeeds.
 
     An attempt does not wait for the one before, which may never get a reply.
     """
@@ -135,6 +135,5 @@ def first_put(clients: Sequence[Client]) -> Outcome:
                 with suppress(Failed):
                     puts[client].pop().send(reply)
             except StopIteration:
-                duration_s = time.perf_counter() - start_s
-                return Outcome(1, duration_s, [duration_s])
+                return time.perf_counter() - start_s
     raise Failed(f"no put has succeeded in {TIMEOUT_S:.0f} s")

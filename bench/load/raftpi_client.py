@@ -8,6 +8,7 @@ import msgpack
 from bench.load.client import KEY_PREFIX, LEASE_TTL_S, LOCK_NAME, VALUE, Client, Operation, check
 from bench.load.connection import Connection
 from raftpi import command, coordination
+from raftpi.client.streams import MORE_COUNT
 from raftpi.client.watch_calls import WAIT_US
 from raftpi.transport import client_protocol as protocol
 
@@ -70,8 +71,16 @@ class RaftpiClient(Client):
     def _watch_request(self, wait_ms: int) -> bytes:
         self._sequence += 1
         self._reply_count = 0
-        watch = (protocol.WATCH_KEYS, KEY_PREFIX, False, self._revision, wait_ms, 0, 250)
-        return msgpack.packb((protocol.VERSION, 12, self._sequence, *watch))
+        request = protocol.WatchRequest(
+            request_id=self._sequence,
+            kind=protocol.WATCH_KEYS,
+            prefix=KEY_PREFIX,
+            exact=False,
+            after=self._revision,
+            wait_ms=wait_ms,
+            more_count=MORE_COUNT // 2,  # the share of a client's first stream
+        )
+        return protocol.pack_request(request)
 
     def _command(self, pack: Any, operation: object) -> bytes:
         self._sequence = sequence = self._sequence + 1
