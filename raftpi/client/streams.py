@@ -47,6 +47,11 @@ class Stream:
         self.on_news: Callable[[], None] | None = None
         self._kept_bytes = 0
 
+    def serves(self, streams: "Streams", end_us: int) -> bool:
+        """Return whether a call on the connections of `streams` gets a reply by `end_us`."""
+        is_in_time = self.is_open and self.ends_us <= end_us
+        return self.owner is streams and (is_in_time or bool(self.bodies))
+
     def has_news(self) -> bool:
         """Return whether there is no need to wait."""
         return bool(self.bodies) or not self.is_open

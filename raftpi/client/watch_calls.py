@@ -196,6 +196,9 @@ def next_event(
                 yield from _find_node(caller, state, end_us, until_us)
             elif state.needs_state:
                 yield from _read_state(caller, state, until_us)
+            elif (stream := state.stream) and stream.serves(caller.streams, end_us):
+                yield from _read_stream(caller, state, stream, until_us)
+                continue  # its replies may be old, so they do not count as asking a node
             else:
                 yield from _wait(caller, state, end_us, until_us)
             # A node that was just found is asked once, even if the time is over.
@@ -236,15 +239,6 @@ def _goes_on(caller: Caller, state: WatchState, until_us: int) -> bool:
 
 def _wait(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Steps[None]:
     """Let the node wait for changes until `end_us`, and wait for its answer until `until_us`."""
-    stream = state.stream
-    if stream is not None and stream.owner is caller.streams:
-        if stream.bodies or (stream.is_open and stream.ends_us <= end_us):
-            yield from _read_stream(caller, state, stream, until_us)
-        # That nothing has changed may be old news, so the node is asked again.
-        if state.events or state.needs_state or not state.endpoint:
-            return
-        if not _goes_on(caller, state, until_us):
-            return
     state.end_stream()
     caller.end_streams()
     now_us = caller.now_us()

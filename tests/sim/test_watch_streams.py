@@ -147,6 +147,17 @@ def test_a_short_wait_asks_the_node_although_a_stream_is_open(program):
         program.read_all()
 
 
+def test_a_short_wait_gets_a_change_although_the_node_was_stale_since_the_last_call(program):
+    program.state.least_us = 1_000_000
+    for is_behind in (True, False):
+        program.watches.set_behind(is_behind, program.cluster.boards[1].local_us())
+        program.run(key_value_calls.put(program.caller, "other", "v", None, 10**6))
+    assert program.replies[-1].is_last
+    program.put()
+    event = program.run(watch_calls.next_event(program.caller, program.state, 0))
+    assert event.revision == program.written[-1]
+
+
 def test_the_node_forgets_a_client_that_has_gone_with_the_next_change(program):
     program.machine.kill()
     other = Program(program.cluster)
