@@ -14,6 +14,7 @@ from raftpi.errors import Refused, Timeout
 from raftpi.formats.fixed_texts import NOT_ANNOUNCED
 from raftpi.formats.units import shown_duration
 from raftpi.health.leader import newest_leader
+from raftpi.health.member_change import MemberChangeProgress
 from raftpi.system import clock
 
 if TYPE_CHECKING:
@@ -124,20 +125,23 @@ def _start_change(
 def _wait_for_change(
     client: "Client", before: list[dict[str, object]], verb: str, node: str, deadline: _Deadline
 ) -> list[dict[str, object]]:
-    """Return the members when the change is done. Raises Timeout."""
+    """Return the members when the change is committed. Raises Timeout."""
+    progress = MemberChangeProgress()
     while True:
-        members = members_of(client.status(timeout_s=deadline.status_s))
-        if members and _is_done(before, members, verb, node):
+        statuses = client.status(timeout_s=deadline.status_s)
+        members, leader = members_of(statuses), newest_leader(statuses)
+        if _shows_change(before, members, verb, node) and progress.is_committed(leader):
             return members
         if deadline.is_over:
             raise Timeout(
-                f"the change is not finished after {deadline.duration_s:g} s. It continues in the "
-                "background; see: raftpi member list"
+                f"the change is not finished after {deadline.duration_s:g} s. It may still finish "
+                "in the background, and needs a majority of the old and of the new voters: switch "
+                "no board off; see: raftpi status, raftpi member list"
             )
         time.sleep(POLL_S)
 
 
-def _is_done(
+def _shows_change(
     before: list[dict[str, object]], members: list[dict[str, object]], verb: str, node: str
 ) -> bool:
     if any(member["standing"] in ("joining", "leaving") for member in members):

@@ -17,6 +17,8 @@ from raftpi.cli.target import (
 )
 from raftpi.errors import DirectoryRefused, Refused, Timeout, Unavailable
 from raftpi.fsck.repair import check_directory_state, set_aside
+from raftpi.health.leader import leader_with_quorum
+from raftpi.health.member_change import MemberChangeProgress
 from raftpi.recovery.rejoin import (
     check_set_aside,
     is_temporary,
@@ -135,6 +137,7 @@ def _check_key(target: ConfiguredTarget) -> None:
 def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_started: bool) -> int:
     """Return the replica id with which the node votes. Raises Timeout, Unavailable, Refused."""
     last_note, has_begun = "", False
+    progress = MemberChangeProgress()
 
     def note(text: str) -> None:
         nonlocal last_note
@@ -143,11 +146,13 @@ def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_sta
             print_note(text)
 
     while True:
-        step = next_step(target, statuses_of(client), is_started=is_started)
-        if step.replica_id:
+        statuses = statuses_of(client)
+        step = next_step(target, statuses, is_started=is_started)
+        if not step.replica_id:
+            note(step.note)
+        elif progress.is_committed(leader_with_quorum(statuses)):
             return step.replica_id
-        note(step.note)
-        has_begun |= step.is_receiving
+        has_begun |= step.is_receiving or step.replica_id != 0
         try:
             if step.verb:
                 client.change_members(step.verb, target.node_id)
@@ -163,8 +168,8 @@ def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_sta
         time.sleep(POLL_S)
     if has_begun:
         raise Timeout(
-            f"{target.name} has no vote yet. The cluster continues in the background: see "
-            "`raftpi member list`, or run this command again to wait"
+            f"{target.name} has no committed vote yet. The cluster continues in the background: "
+            "see `raftpi member list`, or run this command again to wait"
         )
     raise Unavailable(
         f"{target.name} was not added yet ({last_note}); run this command again to continue"

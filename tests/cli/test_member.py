@@ -1,4 +1,4 @@
-"""The commands `transfer` and `identify`. tests/cluster/test_members.py tests `member`."""
+"""The commands `member`, `transfer` and `identify`. See also tests/cluster/test_members.py."""
 
 import json
 from collections.abc import Sequence
@@ -63,6 +63,33 @@ def test_the_timeout_limits_the_wait_and_each_request(
     [options] = asked
     assert options["timeout_s"] <= 0.1
     assert options.get("force", False) == ("--force" in words)
+
+
+@pytest.mark.parametrize(
+    "seen",  # the leader's term, commit index, last index and lease; only the last ends the wait
+    [
+        pytest.param([(1, 7, 7, 1), (1, 7, 8, 1), (1, 8, 8, 1)], id="final not yet appended"),
+        pytest.param([(1, 6, 7, 1), (1, 7, 8, 1), (1, 8, 8, 1)], id="joint, then final"),
+        pytest.param([(1, 6, 9, 1), (1, 9, 20, 1), (1, 19, 25, 1), (1, 25, 30, 1)], id="writes"),
+        pytest.param(
+            [(1, 7, 7, 1), (2, 9, 10, 1), (2, 10, 10, 1), (2, 10, 10, 1)], id="new leader"
+        ),
+        pytest.param([(1, 7, 7, 0), (1, 7, 7, 0), (2, 9, 9, 1), (2, 9, 9, 1)], id="transfer"),
+    ],
+)
+@pytest.mark.parametrize("words", ["promote pi1", "remove pi2"])
+def test_a_change_ends_when_its_final_configuration_is_committed(
+    words: str, seen: list[tuple[int, ...]], client: FakeClient, run: Run, monkeypatch
+) -> None:
+    statuses = [LEADER] + [
+        replace(LEADER, term=term, commit_index=commit, last_index=last, lease_us=lease_us)
+        for term, commit, last, lease_us in seen
+    ]
+    monkeypatch.setattr(member, "POLL_S", 0)
+    monkeypatch.setattr(client, "change_members", lambda *_, **__: None, raising=False)
+    monkeypatch.setattr(client, "status", lambda **_: [statuses.pop(0)])
+    assert run("member", *words.split()) == (0, "members: pi1\n", "")
+    assert statuses == []
 
 
 class Flashing:

@@ -53,6 +53,7 @@ def status(node_id: int, **changes: Any) -> NodeStatus:
         "applied_index": 9,
         "durable_index": 9,
         "election_max_us": 300_000,
+        "lease_us": 100_000,
     }
     return NodeStatus(**values | changes)
 
@@ -238,6 +239,16 @@ def test_a_timeout_while_the_node_receives_data_ends_with_3(
     assert "7 entries missing" in err
     assert "continues in the background" in err
     assert cluster.asked == []
+
+
+def test_a_vote_that_is_not_committed_ends_with_3(
+    cluster: Cluster, run: Run, tmp_path: Path
+) -> None:
+    leader = leading(peer(1, replica_id=555), peer(3), last_index=10)
+    cluster.begin([status(1, replica_id=555), leader])
+    code, out, err = run("rejoin", "--timeout", "0.05", "--config", str(config(tmp_path)))
+    assert (code, out) == (3, "")
+    assert "no committed vote yet" in err
 
 
 def test_an_ordinary_key_is_rejected_before_anything_changes(

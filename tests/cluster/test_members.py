@@ -76,10 +76,23 @@ def test_a_removed_member_reports_it_and_the_others_continue(
         wait_for_standing(three, gone, "learner")
         wait_until_whole(three)  # the leader, too, must know that it has caught up
         assert raftpi(three, "member", "promote", f"pi{gone}") == 0
-        wait_for_standing(three, gone, "voter")
-        wait_until_whole(three)  # until the change is committed, both old voters are needed
         three.kill(other)
         client.put("again", "2")
+
+
+def test_a_promotion_does_not_succeed_without_a_majority_of_the_old_voters(
+    steady: LocalCluster, capsys: pytest.CaptureFixture[str]
+) -> None:
+    _, (learner, voter) = followers(steady)
+    assert raftpi(steady, "member", "remove", f"pi{learner}") == 0
+    begin_anew(steady, learner)
+    add = ("member", "add", f"pi{learner}", "--learner")
+    wait_until(lambda: raftpi(steady, *add) == 0, "it is heard of")
+    wait_for_standing(steady, learner, "learner")
+    wait_until_whole(steady)
+    steady.pause(voter)
+    assert raftpi(steady, "member", "promote", f"pi{learner}", "--timeout", "2") == 3
+    assert "not finished after 2 s" in capsys.readouterr().err
 
 
 def test_a_removed_leader_is_succeeded(three: LocalCluster) -> None:
