@@ -160,6 +160,8 @@ def test_writes_succeed_although_messages_are_lost(cluster: LocalCluster) -> Non
     wait_until_whole(cluster)
 
 
+@pytest.mark.slow
+@pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_an_isolated_node_returns_without_a_new_term(
     cluster: LocalCluster,
 ) -> None:

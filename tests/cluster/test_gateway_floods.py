@@ -92,6 +92,7 @@ def gateway(three: LocalCluster, tmp_path: Path) -> Iterator[Gateway]:
 
 
 @pytest.mark.slow
+@pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_ten_thousand_slow_connections_do_not_block_other_clients(
     three: LocalCluster, gateway: Gateway
 ) -> None:

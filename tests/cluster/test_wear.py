@@ -52,6 +52,7 @@ def stay_idle(cluster: LocalCluster, duration_s: float) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_an_idle_cluster_keeps_its_leader_and_writes_nothing(three: LocalCluster) -> None:
     with Client(three.endpoints()) as client:
         client.put("before", "the silence")
@@ -59,10 +60,10 @@ def test_an_idle_cluster_keeps_its_leader_and_writes_nothing(three: LocalCluster
 
 
 @pytest.mark.soak
-def test_an_idle_cluster_writes_no_byte_in_ten_minutes(three: LocalCluster) -> None:
-    with Client(three.endpoints()) as client:
+def test_an_idle_cluster_writes_no_byte_in_ten_minutes(steady: LocalCluster) -> None:
+    with Client(steady.endpoints()) as client:
         client.put("before", "the silence")
-    stay_idle(three, 600)
+    stay_idle(steady, 600)
 
 
 @pytest.mark.slow
