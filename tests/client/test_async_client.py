@@ -89,6 +89,7 @@ def test_a_timeout_of_asyncio_leaves_the_client_usable(cluster: FakeCluster) -> 
                 with pytest.raises(TimeoutError):
                     async with asyncio.timeout(0.01):
                         await client.put("k", "never sent")
+            await client.survey()  # each node has now answered all earlier requests
             cluster.leader = 2
             await client.put("k", "v")
             assert [entry.value async for entry in client.scan()] == [b"v"]

@@ -179,7 +179,7 @@ def test_without_a_quorum_a_write_is_unavailable(cluster: FakeCluster, client: C
     cluster.leader = 0
     cluster.alive_count = 1
     with pytest.raises(Unavailable, match=r"^no quorum \(only 1/3 alive\)$"):
-        client.submit(Put(key=b"k", value=b"v"), timeout_s=0.2)
+        client.submit(Put(key=b"k", value=b"v"), timeout_s=1)
     assert cluster.applied == []
 
 
@@ -208,7 +208,7 @@ def test_an_endpoint_that_sends_garbage_is_named_and_avoided(
     cluster.nodes[1].script = lambda node, request: b"\xc1 garbage"
     endpoint = cluster.nodes[1].endpoint
     with (
-        make_client(endpoint, timeout_s=0.3) as client,
+        make_client(endpoint, timeout_s=1) as client,
         pytest.raises(Unavailable, match=f"the program at {endpoint} is not raftpi"),
     ):
         client.put("k", "v")

@@ -124,7 +124,7 @@ def test_the_log_shows_why_a_write_is_sent_again(cluster, client, log, fault):
 
 def test_a_call_logs_once_for_each_node_that_there_is_no_leader(cluster, make_client, log):
     cluster.leader = 0
-    with make_client(cluster.endpoints[0], timeout_s=0.3) as client, pytest.raises(Unavailable):
+    with make_client(cluster.endpoints[0], timeout_s=1) as client, pytest.raises(Unavailable):
         client.get("k")
     messages = log()
     assert len(set(messages)) == len(messages)

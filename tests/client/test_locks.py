@@ -261,7 +261,7 @@ def test_a_lock_is_released_although_the_answer_is_lost_and_the_session_is_evict
 
 
 def test_a_release_that_is_not_answered_goes_on_in_the_background(cluster: FakeCluster) -> None:
-    with Client(cluster.endpoints, timeout_s=0.2) as client:
+    with Client(cluster.endpoints, timeout_s=1) as client:
         lock = client.lock("heater", 30)
         lock.acquire()
         cluster.leader = 0

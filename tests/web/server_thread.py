@@ -7,7 +7,7 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from raftpi.formats.endpoint import parse_listen
-from raftpi.local_cluster.processes import is_free
+from raftpi.local_cluster.processes import find_base_port
 from raftpi.web.server import LimitedConnection, open_listener
 from tests.cluster.waiting import wait_until
 
@@ -18,7 +18,7 @@ class ServerThread:
     """A server in a thread. It also closes the connections that the test opened."""
 
     def __init__(self, application: ASGIApp) -> None:
-        port = next(port for port in range(17_000, 18_000) if is_free(port))
+        port = find_base_port(1) + 1
         self._listener = open_listener(parse_listen(f"127.0.0.1:{port}"))
         self.address = self._listener.getsockname()
         self._server = uvicorn.Server(

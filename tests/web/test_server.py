@@ -17,7 +17,7 @@ from raftpi.config.file import load_config
 from raftpi.errors import StorageFailure
 from raftpi.formats.endpoint import parse_listen
 from raftpi.local_cluster.cluster import LocalCluster
-from raftpi.local_cluster.processes import is_free
+from raftpi.local_cluster.processes import find_base_port
 from raftpi.system.durable_file import replace_file
 from raftpi.system.systemd import Journal
 from raftpi.web import server as server_module
@@ -124,7 +124,7 @@ def test_a_client_that_does_not_read_the_response_is_disconnected(
 def test_the_kernel_sends_small_responses_at_once() -> None:
     async def scenario() -> None:
         accepted: asyncio.Queue[asyncio.StreamWriter] = asyncio.Queue()
-        port = next(port for port in range(17_000, 18_000) if is_free(port))
+        port = find_base_port(1) + 1
         listener = open_listener(parse_listen(f"127.0.0.1:{port}"))
         async with await asyncio.start_server(
             lambda _, writer: accepted.put_nowait(writer), sock=listener
