@@ -35,7 +35,7 @@ from raftpi.errors import KeyProblem, ProtocolError
 from raftpi.formats.endpoint import name_in, numeric_endpoint, with_address
 from raftpi.system import clock
 from raftpi.transport.client_protocol import SuccessReply, TrustRequest, pack_request, unpack_reply
-from raftpi.transport.curve import encrypt_client
+from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.keys import BOARD_TRUST, ClientKey, Trust, TrustFile, parse_trust
 from raftpi.transport.resolver import Resolver
 from raftpi.transport.sockets import ConnectionMonitor, Context, Socket, connect

@@ -58,16 +58,6 @@ def limit_connections(socket: Socket, endpoint: str, domain: str = CLIENT_DOMAIN
     socket.setsockopt_string(zmq.ZAP_DOMAIN, LOCAL_DOMAIN if is_local else domain)
 
 
-def encrypt_client(socket: Socket, own: KeyPair, server_key: str) -> None:
-    """Encrypt a connecting socket with the pair `own`. Call it before `connect`.
-
-    The connection only opens if the server has the secret key that belongs to `server_key`.
-    """
-    socket.setsockopt_string(zmq.CURVE_SERVERKEY, server_key)
-    socket.setsockopt_string(zmq.CURVE_PUBLICKEY, own.public)
-    socket.setsockopt_string(zmq.CURVE_SECRETKEY, own.secret)
-
-
 def user_of(frame: zmq.Frame) -> str:
     """Return the public key of the connection that carried this frame, "" without CURVE."""
     try:

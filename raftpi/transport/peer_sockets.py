@@ -19,11 +19,11 @@ from raftpi.system import clock
 from raftpi.transport.curve import (
     PEER_DOMAIN,
     Credentials,
-    encrypt_client,
     encrypt_server,
     limit_connections,
     user_of,
 )
+from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.peer_protocol import UNKNOWN_SENDER, PeerFrame
 from raftpi.transport.resolver import AddressBook, Lookup, look_up
 from raftpi.transport.sockets import (

@@ -12,10 +12,10 @@ from raftpi.system import clock
 from raftpi.transport.curve import (
     CLIENT_DOMAIN,
     Credentials,
-    encrypt_client,
     encrypt_server,
     limit_connections,
 )
+from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.resolver import AddressBook, Lookup, look_up
 from raftpi.transport.sockets import (
     CONTROL_THREADS,

@@ -25,7 +25,7 @@ from raftpi.transport.client_protocol import (
     TransferRequest,
     pack_request,
 )
-from raftpi.transport.curve import encrypt_client
+from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.keys import KeyPair, make_key_pair, read_key, read_trust
 from raftpi.transport.peer_protocol import pack_frame
 from raftpi.transport.sockets import ConnectionMonitor, Context, Socket, connect

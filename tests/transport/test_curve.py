@@ -12,8 +12,8 @@ from raftpi.transport.curve import (
     Credentials,
     RefusedConnection,
     ZapAuthenticator,
-    encrypt_client,
 )
+from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.keys import KeyPair, Trust, make_key_pair
 from raftpi.transport.peer_sockets import PeerFrame, PeerSockets
 from raftpi.transport.sockets import ConnectionMonitor, Context, Socket, connect, set_common
