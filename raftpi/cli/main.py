@@ -46,6 +46,11 @@ def _run(words: list[str], *, is_whole_process: bool) -> int:
             from raftpi.daemon.main import run
 
             return run(words[2], check=False)
+        # The garbage collector would find almost nothing during the imports and at exit, in a
+        # quarter of the time of `raftpi get`. It stays enabled: `raftpi list` may run long.
+        usual_thresholds = gc.get_threshold()
+        if is_whole_process:
+            gc.set_threshold(START_OBJECT_COUNT)
         from raftpi.cli.arguments import parse
         from raftpi.cli.output import prepare_streams
 
@@ -54,7 +59,9 @@ def _run(words: list[str], *, is_whole_process: bool) -> int:
         # Not every `--json` is ours: `raftpi lock NAME COMMAND --json`.
         as_json = getattr(arguments, "json", as_json)
         if is_whole_process and arguments.ends_soon:
-            _collect_garbage_rarely()
+            atexit.register(gc.freeze)
+        else:
+            gc.set_threshold(*usual_thresholds)
         return arguments.run(arguments)  # type: ignore[no-any-return]  # set in arguments/
     except SystemExit as finished:
         # argparse has printed the help or the version.
@@ -66,16 +73,6 @@ def _run(words: list[str], *, is_whole_process: bool) -> int:
         if is_linux():
             raise
         return _report(needs_linux(), as_json=as_json)
-
-
-def _collect_garbage_rarely() -> None:
-    """Let the garbage collector run neither during the imports nor at exit.
-
-    It would find almost nothing, in a quarter of the time of `raftpi get`. It stays enabled,
-    because `raftpi list` may print any number of keys.
-    """
-    gc.set_threshold(START_OBJECT_COUNT)
-    atexit.register(gc.freeze)
 
 
 def _discard_output() -> None:

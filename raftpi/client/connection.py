@@ -57,7 +57,7 @@ TRUST_REQUEST_PERIOD_US = 5_000_000
 _Attempt = tuple[str, str]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
 class _NodeConnection:
     """A connection that is open, or is being opened.
 

@@ -317,7 +317,7 @@ class SendRequest:
     request: client_protocol.Request
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
 class _PendingRequest:
     """A request that is not answered yet.
 

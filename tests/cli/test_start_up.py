@@ -30,3 +30,11 @@ def imported_with(module: str, names: tuple[str, ...]) -> list[str]:
     assert finished.returncode == 0, finished.stderr
     found: list[str] = json.loads(finished.stdout)
     return found
+
+
+def test_other_commands_collect_garbage_as_usual() -> None:
+    program = (
+        "import gc; from raftpi.cli.main import main; usual = gc.get_threshold(); "
+        "assert main() == 0; assert gc.get_threshold() == usual"
+    )
+    subprocess.run([sys.executable, "-c", program, "version"], check=True, timeout=60)

@@ -32,7 +32,7 @@ def report():
 before, compiled, collections, frozen_count = set(sys.modules), [], [], gc.get_freeze_count()
 atexit.register(report)
 sys.addaudithook(lambda event, arguments: event == "compile" and compiled.append(arguments[1]))
-gc.callbacks.append(lambda *_: "raftpi.cli.kv" in sys.modules and collections.append(1))
+gc.callbacks.append(lambda *_: "raftpi.cli.arguments" in sys.modules and collections.append(1))
 
 from raftpi.cli.main import main
 sys.exit(main())
