@@ -24,7 +24,7 @@ SLOWEST_BYTES_PER_S = 2_000_000
 YOUNG_US = 50_000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class Completion:
     """The result of a write, of a job or of maintenance.
 

@@ -109,7 +109,7 @@ class JobDone:
     no_space: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class PeerMessage:
     """One message to the node `node_id`. `bulk` messages may wait in a queue behind each other."""
 
@@ -207,7 +207,7 @@ RequestOutcome = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class NodeOutput:
     """What other nodes wait for: send `sends`, then write `batches` in order with one sync."""
 
@@ -215,7 +215,7 @@ class NodeOutput:
     sends: Sequence[PeerMessage]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class NodeResults:
     """The local results: answer clients, log events, and run the disk jobs in order.
 

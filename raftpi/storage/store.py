@@ -69,7 +69,7 @@ class RecoveredState:
     unused_log_bytes: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class WriteStats:
     """What a write cost: how many bytes were written, and how many files and directories synced."""
 

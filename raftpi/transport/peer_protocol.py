@@ -106,7 +106,7 @@ _pack_small: Callable[[object], bytes] = msgpack.Packer().pack
 _NINE, _TEN = b"\x99", b"\x9a"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class Frame:
     """A message and the id of the cluster that its sender belongs to, 0 if it has none yet."""
 
@@ -114,7 +114,7 @@ class Frame:
     message: FrameMessage
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True)
 class PeerFrame:
     """A received frame, and the node whose key its connection has, or UNKNOWN_SENDER."""
 
