@@ -15,6 +15,7 @@ from raftpi.formats import fixed_texts
 from raftpi.formats.units import shown_bytes
 from raftpi.node.data_limit import MemberLimits, PendingGrowth, RefusedCommands
 from raftpi.node.disk_jobs import DiskSpaceMonitor
+from raftpi.node.group_commit import GroupCommit
 from raftpi.node.interfaces import (
     GROWTH_OVERHEAD_BYTES,
     CommandCommitted,
@@ -232,6 +233,7 @@ class ClientRequests:
         # Commands that do not fit now, see `_hold_too_large`.
         self.held = PendingRequests(first_read_id=HELD_READ_ID)
         self.has_accepted_held = False
+        self.group_commit = GroupCommit()
         self._held_bytes = 0
         self.has_lost_memory = False
         # The size of all applied commands that were added to the log since the start.
@@ -363,19 +365,22 @@ class ClientRequests:
         """Append the queued commands to the log, and request a read index for the queued queries.
 
         While the leader is about to change, everything stays in the queue. With `is_log_full`, the
-        commands do.
+        commands do, and also for a moment while others are written (`group_commit.py`).
         """
         self.has_accepted_held = False
         state = self._raft.state
         # Here, because what has waited for the election is appended before the role is reported.
         if state.current_term != self._led_term and state.role is Role.LEADER:
             self._begin_to_lead(applied_index)
+        is_early = self.group_commit.must_wait(
+            state, len(self.waiting.commands), len(self._proposals), self._proposed_bytes, now_us
+        )
         if (self._queries or self._proposals) and waits_for_leader(self._raft, now_us):
             return
         if self._queries:
             queries, self._queries = self._queries, []
             self._driver.step(Read(self.waiting.add_reads(queries)), now_us)
-        if not self._proposals or is_log_full:
+        if not self._proposals or is_log_full or is_early:
             return
         proposals, self._proposals = self._proposals, []
         self._proposed_bytes = 0
@@ -392,6 +397,7 @@ class ClientRequests:
                 last_index = self._append(kind, list(run), applied_index, now_us) or last_index
         if last_index:
             self._growth.add(last_index, growth_bytes)
+            self.group_commit.appended(last_index, len(self.waiting.commands), now_us)
 
     def _append(
         self, kind: EntryKind, proposals: Sequence[WaitingCommand], applied_index: int, now_us: int
@@ -424,6 +430,7 @@ class ClientRequests:
     def leadership_lost(self) -> None:
         """Report an unknown outcome for every command that is in the log but not applied."""
         self.connection_lost()
+        self.group_commit = GroupCommit()
         leader = self.expected_leader_node_id()
         for request in self.waiting.take_all_commands():
             self._outcomes.append(OutcomeUnknown(request=request, leader=leader))

@@ -482,6 +482,7 @@ class Node:
             return self.bootstrap.next_deadline_us()
         raft_us = self.raft.next_deadline_us()
         deadline_us = min(
+            self._requests.group_commit.due_us,
             self.scrubbing.due_us,
             self.space.due_us,
             self._leases.due_us,
