@@ -27,6 +27,8 @@ from raftpi.transport.sockets import Poller
 
 # How many frames are read from one socket per iteration, which limits the time of an iteration.
 FRAMES_PER_ITERATION = 1000
+# Heartbeats wait meanwhile, and a slow board needs up to half a millisecond for each request.
+REQUESTS_PER_ITERATION = 64
 # If reading the polled sources takes longer than this, the process was paused, or the board is slow
 # and the sockets were full. Then more may have arrived meanwhile, and everything is read again.
 PAUSED_US = 20_000
@@ -182,7 +184,7 @@ class SocketLoop(Loop):
             self._refresh_soon()
 
     def _take_requests(self, client_socket: ClientSocket) -> bool:
-        self.requests.append((client_socket, client_socket.receive(FRAMES_PER_ITERATION)))
+        self.requests.append((client_socket, client_socket.receive(REQUESTS_PER_ITERATION)))
         return client_socket.is_drained
 
     def _answer_authentication(self) -> None:

@@ -3,9 +3,8 @@
 Clients that get their answers together send their next commands at almost the same time. If the
 leader began a write for the first of them, all others would wait for two writes. So while several
 commands are in the log, new ones wait until those are written. Then they wait for the clients that
-are about to be answered, at most as long as that write took.
-PostgreSQL's `commit_delay` and the `max_batch_time` of
-ext4 have the same purpose.
+are about to be answered, at most as long as that write took. PostgreSQL's `commit_delay` and the
+`max_batch_time` of ext4 have the same purpose.
 
 A client that is alone never waits. If the clients do not come back in time, because the network is
 slow or they have nothing more to write, commands are appended at once for a while.
