@@ -10,6 +10,7 @@ from bench.load.connection import Connection
 from raftpi import command, coordination
 from raftpi.client.streams import MORE_COUNT
 from raftpi.client.watch_calls import WAIT_US
+from raftpi.formats import fixed_texts
 from raftpi.transport import client_protocol as protocol
 
 _SUCCESS_CODE, _STREAM_CODE = 2, 6
@@ -20,6 +21,12 @@ def _body(reply: bytes) -> bytes:
     _, code, _, body, *_ = msgpack.unpackb(reply)
     check(code == _SUCCESS_CODE, reply)
     return body
+
+
+def _is_refused_for_now(reply: bytes) -> bool:
+    """A leader that was paused accepts nothing until it hears a quorum. The library asks again."""
+    found = protocol.unpack_reply(reply)
+    return isinstance(found, protocol.NotLeaderReply) and found.reason == fixed_texts.NO_QUORUM
 
 
 class RaftpiClient(Client):
@@ -33,7 +40,10 @@ class RaftpiClient(Client):
 
     def put(self) -> Operation:
         put = command.Put(key=self._next_key(), value=VALUE)
-        reply = yield self._command(command.pack_command, put)
+        request = self._command(command.pack_command, put)
+        reply = yield request
+        while reply[2] != _SUCCESS_CODE and _is_refused_for_now(reply):
+            reply = yield request
         check(isinstance(command.unpack_result(_body(reply)), command.Written), reply)
 
     def get(self) -> Operation:
