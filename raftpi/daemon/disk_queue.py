@@ -47,7 +47,7 @@ class MaintenanceJob:
 MAINTENANCE = MaintenanceJob()
 
 
-DiskWork = Sequence[Batch] | DiskJob | MaintenanceJob
+DiskWork = list[Batch] | DiskJob | MaintenanceJob
 
 
 class DiskQueue(ABC):
@@ -67,7 +67,7 @@ class DiskQueue(ABC):
         self._waiting_jobs: deque[DiskJob] = deque()
         self._is_writing = False
         # The batches under way.
-        self._writing: Sequence[Batch] = ()
+        self._writing: list[Batch] = []
         self._turns = WriteFairness()
         self._clock_us = clock_us
         self._queued: list[Batch] = []
@@ -100,7 +100,7 @@ class DiskQueue(ABC):
             completion = self._done.popleft()
             taken.append(completion)
             self._busy = False
-            self._writing = ()
+            self._writing = []
             self._failed = self._failed or completion.error is not None
             if completion.is_refused:
                 self._queued.clear()
@@ -140,7 +140,7 @@ class DiskQueue(ABC):
     def do(self, work: DiskWork) -> Completion:
         """Do this work to its end. Only one piece of work may be under way."""
         try:
-            if isinstance(work, Sequence):
+            if isinstance(work, list):
                 return self._write(work)
             if isinstance(work, MaintenanceJob):
                 return self._maintain()
@@ -162,9 +162,11 @@ class DiskQueue(ABC):
         self._done.append(completion)
 
     def _start_next(self) -> None:
-        if self._busy or self._failed or self.is_idle:
+        if self._busy or self._failed:
             return
         has_other_work = bool(self._waiting_jobs) or self._log.maintenance_is_due
+        if not (self._queued or has_other_work):
+            return
         self._busy = True
         self._is_writing = self._turns.is_log_turn(bool(self._queued), has_other_work)
         self._started_us = self._clock_us()

@@ -9,6 +9,7 @@ import queue
 import signal
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 
 from raftpi.daemon.disk_queue import Completion, DiskQueue, DiskWork
 from raftpi.node.disk_jobs import DiskJobRunner
@@ -29,17 +30,10 @@ class DiskThread(DiskQueue):
         self._thread.start()
 
     def completions(self) -> list[Completion]:
-        """Return what was completed since the last call, and start the next work."""
-        if self._done:
-            self.drain_signal()
-        return super().completions()
-
-    def drain_signal(self) -> None:
-        """Reset `wake_fd`, so that it becomes readable again with the next completion."""
-        try:
+        """Return what was completed since the last call, reset `wake_fd`, and start more work."""
+        with suppress(BlockingIOError):
             os.read(self.wake_fd, 4096)
-        except BlockingIOError:
-            return
+        return super().completions()
 
     def close(self, timeout_s: float) -> bool:
         """Stop the thread after the current work.

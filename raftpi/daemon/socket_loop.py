@@ -169,7 +169,6 @@ class SocketLoop(Loop):
         self._periodic_due_us = 0
 
     def _take_completions(self) -> None:
-        self._disk_thread.drain_signal()
         self.completions.extend(self._disk_thread.completions())
 
     def _take_frames(self) -> bool:

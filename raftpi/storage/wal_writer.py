@@ -97,13 +97,15 @@ class OpenSegment:
         # The allocated sectors according to the last batch.
         self._recorded_sectors = allocated_sectors
         self._limit_sectors = limit_sectors
+        self._reserved_sectors = _reserved_sectors(limit_sectors)
+        self._minimum_free_sectors = _minimum_free_sectors(limit_sectors)
         self._header_sectors = header_sectors
         self.recent_large_sectors = recent_large_sectors
 
     @property
     def is_full(self) -> bool:
         """Whether the next batch with entries must go into a new segment."""
-        return self.end_sector + _reserved_sectors(self._limit_sectors) >= self._limit_sectors
+        return self.end_sector + self._reserved_sectors >= self._limit_sectors
 
     @property
     def needs_space(self) -> bool:
@@ -111,9 +113,7 @@ class OpenSegment:
 
         Never directly after the segment header: a new segment would not have more space.
         """
-        ahead = _minimum_free_sectors(self._limit_sectors) + min(
-            self.recent_large_sectors, LARGE_AHEAD_SECTORS
-        )
+        ahead = self._minimum_free_sectors + min(self.recent_large_sectors, LARGE_AHEAD_SECTORS)
         is_short = self._allocated_sectors - self.end_sector < ahead
         return is_short and self.end_sector > self._header_sectors
 
@@ -145,7 +145,7 @@ class OpenSegment:
         # The size of the last large batch; it shrinks while smaller ones follow.
         large = extent if extent > LARGE_SECTORS else 0
         self.recent_large_sectors = max(large, self.recent_large_sectors * 3 // 4)
-        reserved = 0 if may_use_reserve else _reserved_sectors(self._limit_sectors)
+        reserved = 0 if may_use_reserve else self._reserved_sectors
         if end_sector + reserved > self._allocated_sectors:
             self._allocate(end_sector)
         header = BatchHeader(sequence, extent, self._allocated_sectors, content_bytes)

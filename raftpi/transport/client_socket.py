@@ -29,6 +29,7 @@ from raftpi.transport.sockets import (
     bind,
     ignore,
     is_readable,
+    plain_send,
     receive_frame,
     use_threads,
 )
@@ -81,8 +82,7 @@ class ClientSocket:
             encrypt_server(self._router, credentials.own, CLIENT_DOMAIN)
         else:
             limit_connections(self._router, bind)
-        # The method of pyzmq's base class: `zmq.Socket.send` adds checks for other socket types.
-        self._send = super(zmq.Socket, self._router).send
+        self._send = plain_send(self._router)
         self.endpoint = _bind(
             self._router, bind, "clients", heartbeat_ivl_ms=CLIENT_HEARTBEAT_IVL_MS
         )

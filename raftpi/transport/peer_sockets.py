@@ -41,6 +41,7 @@ from raftpi.transport.sockets import (
     bind,
     connect,
     is_readable,
+    plain_send,
     receive_frame,
     use_threads,
 )
@@ -86,6 +87,7 @@ class PeerConnection:
         self.target = target
         self.untried_count = untried_count
         self.socket: Socket = context.socket(zmq.DEALER)
+        self.send = plain_send(self.socket)
         # Queue messages only while the connection is open, and drop them when it is lost.
         self.socket.setsockopt(zmq.IMMEDIATE, 1)
         self.socket.setsockopt(zmq.SNDHWM, BULK_SNDHWM if bulk else CONTROL_SNDHWM)
@@ -284,7 +286,7 @@ class PeerSockets:
             self._dropped_counts[bulk] += 1
             return False
         try:
-            connection.socket.send(frame, NO_WAIT)
+            connection.send(frame, NO_WAIT)
         except zmq.Again:
             self._dropped_counts[bulk] += 1
             return False

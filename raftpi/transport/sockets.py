@@ -94,6 +94,11 @@ def is_readable(socket: Socket) -> bool:
     return int(socket.getsockopt(zmq.EVENTS)) & _POLLIN != 0
 
 
+def plain_send(socket: Socket) -> Callable[[bytes, int], object]:
+    """Return `send` of pyzmq's base class: `zmq.Socket.send` adds checks for other socket types."""
+    return super(zmq.Socket, socket).send
+
+
 def receive_frame(router: Socket) -> tuple[bytes, zmq.Frame | None]:
     """Return the identity of the sender, and its message or None if that has several parts.
 
