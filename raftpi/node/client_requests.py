@@ -233,7 +233,7 @@ class ClientRequests:
         # Commands that do not fit now, see `_hold_too_large`.
         self.held = PendingRequests(first_read_id=HELD_READ_ID)
         self.has_accepted_held = False
-        self.group_commit = GroupCommit()
+        self.group_commit = GroupCommit(driver.raft.state.limits.group_wait_us)
         self._held_bytes = 0
         self.has_lost_memory = False
         # The size of all applied commands that were added to the log since the start.
@@ -430,7 +430,7 @@ class ClientRequests:
     def leadership_lost(self) -> None:
         """Report an unknown outcome for every command that is in the log but not applied."""
         self.connection_lost()
-        self.group_commit = GroupCommit()
+        self.group_commit = GroupCommit(self._raft.state.limits.group_wait_us)
         leader = self.expected_leader_node_id()
         for request in self.waiting.take_all_commands():
             self._outcomes.append(OutcomeUnknown(request=request, leader=leader))

@@ -15,8 +15,6 @@ from raftpi.raft.state import ReplicaState
 
 # So many bytes are worth a write of their own.
 FULL_BYTES = 32 * 1024
-# The longest time from one append until the next one may begin.
-MAX_WAIT_US = 100_000
 # The part of the waits that run out is a moving average with this weight. While it is too high,
 # each such wait is followed by a pause that is so many times as long.
 WEIGHT = 1 / 8
@@ -27,7 +25,9 @@ PAUSE_FACTOR = 8
 class GroupCommit:
     """`due_us`: when `must_wait` must be asked again."""
 
-    def __init__(self) -> None:
+    def __init__(self, max_wait_us: int) -> None:
+        """No command waits beyond `max_wait_us` after the last append."""
+        self._max_wait_us = max_wait_us
         self.due_us = NEVER_US
         # The last entry of the group that is being written, or 0, and when it was appended.
         self._index = 0
@@ -41,7 +41,7 @@ class GroupCommit:
         """Note an append up to `index`. Now `logged_count` commands in the log have no answer."""
         is_group = logged_count > 1 and now_us >= self._paused_until_us
         self._index, self._appended_us = index, now_us
-        self._until_us = now_us + MAX_WAIT_US if is_group else 0
+        self._until_us = now_us + self._max_wait_us if is_group else 0
 
     def must_wait(
         self,

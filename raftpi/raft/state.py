@@ -188,6 +188,7 @@ class Limits:
     - `inflight_count`, `inflight_bytes`: how many AppendEntries, and how many bytes in them, may be
       sent to one follower before it answers.
     - `commit_count`: how many committed entries a node applies before it handles new events.
+    - `group_wait_us`: the longest time for which a node collects commands after an append.
     - `hint_delay_us`: the maximum delay of the early pre-vote after the connection to the leader
       was lost, see `election.on_connection_lost`.
     - `hint_retry_us`, `hint_attempt_count`: the average time between early pre-votes, and their
@@ -202,6 +203,7 @@ class Limits:
     inflight_count: int = 64
     inflight_bytes: int = 4 * 1024 * 1024
     commit_count: int = 4096
+    group_wait_us: int = 100_000
     hint_delay_us: int = 3_000
     hint_retry_us: int = 8_000
     hint_attempt_count: int = 10

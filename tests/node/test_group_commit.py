@@ -3,14 +3,15 @@
 import pytest
 
 from raftpi.node import CommandCommitted, NotLeader, group_commit
+from raftpi.raft.state import Limits
 from raftpi.verification.sim.cluster import VirtualCluster
 from tests.node.test_node import put
 
 SYNC_US = 8_000
 
 
-def new_cluster(sync_us=SYNC_US, delay_us=200):
-    cluster = VirtualCluster(3, seed=1)
+def new_cluster(sync_us=SYNC_US, delay_us=200, limits=None):
+    cluster = VirtualCluster(3, seed=1, limits=limits)
     leader = cluster.elect()
     cluster.run_for_us(100_000)
     for board in cluster.boards.values():
@@ -20,9 +21,9 @@ def new_cluster(sync_us=SYNC_US, delay_us=200):
     return cluster, leader
 
 
-def writes_in_a_second(client_count, sync_us, delay_us):
+def writes_in_a_second(client_count, sync_us, delay_us, limits=None):
     """Each client writes again when its answer has crossed the network and come back."""
-    cluster, leader = new_cluster(sync_us, delay_us)
+    cluster, leader = new_cluster(sync_us, delay_us, limits)
     outcomes, counts = cluster.boards[leader].outcomes, [0] * client_count
     due_us = {client: cluster.now_us + 997 * client for client in range(client_count)}
     end_us = cluster.now_us + 1_000_000
@@ -51,11 +52,11 @@ def writes_in_a_second(client_count, sync_us, delay_us):
     ],
 )
 def test_waiting_gains_with_slow_disks_and_costs_little_with_a_slow_network(
-    client_count, sync_us, delay_us, least_ratio, monkeypatch
+    client_count, sync_us, delay_us, least_ratio
 ):
     grouped_count = writes_in_a_second(client_count, sync_us, delay_us)
-    monkeypatch.setattr(group_commit, "MAX_WAIT_US", 0)
-    assert grouped_count >= least_ratio * writes_in_a_second(client_count, sync_us, delay_us)
+    plain_count = writes_in_a_second(client_count, sync_us, delay_us, Limits(group_wait_us=0))
+    assert grouped_count >= least_ratio * plain_count
 
 
 def submit_three(cluster, leader, value=b"v"):
@@ -96,7 +97,7 @@ def test_a_queued_command_is_appended_after_a_limited_time_although_no_write_end
     cluster, leader = new_cluster(sync_us=1_000_000)
     state = cluster.node(leader).raft.state
     submit_three(cluster, leader)
-    cluster.run_for_us(group_commit.MAX_WAIT_US)
+    cluster.run_for_us(state.limits.group_wait_us)
     assert state.log.last_index == state.commit_index + 3
 
 

@@ -175,6 +175,7 @@ class Player:
             timing=PROFILES["wired"],
             lease_reads=options["leases"] == 1,
             limits=Limits(
+                group_wait_us=0,  # the scripts decide what each AppendEntries contains
                 trailing_count=options["trailing"],
                 inflight_count=options["inflight"],
                 append_bytes=options["append"],
