@@ -8,7 +8,7 @@ import msgpack
 from bench.load.client import KEY_PREFIX, LEASE_TTL_S, LOCK_NAME, VALUE, Client, Operation, check
 from bench.load.connection import Connection
 from raftpi import command, coordination
-from raftpi.client.streams import MORE_COUNT
+from raftpi.client.streams import MORE_COUNT, SHARE_DIVISOR
 from raftpi.client.watch_calls import WAIT_US
 from raftpi.formats import fixed_texts
 from raftpi.transport import client_protocol as protocol
@@ -88,7 +88,7 @@ class RaftpiClient(Client):
             exact=False,
             after=self._revision,
             wait_ms=wait_ms,
-            more_count=MORE_COUNT // 2,  # the share of a client's first stream
+            more_count=MORE_COUNT // SHARE_DIVISOR,  # the share of a client's first stream
         )
         return protocol.pack_request(request)
 

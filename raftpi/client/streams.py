@@ -22,6 +22,8 @@ from raftpi.transport.client_protocol import (
 # How many replies may follow the first ones, in all streams together. A node drops replies, also
 # those of other calls, when `CLIENT_HWM` of them wait for one connection.
 MORE_COUNT = 500
+# A stream gets this part of what is left. After fifty, it gets one reply at a time.
+SHARE_DIVISOR = 12
 # How much a stream keeps while no call waits for it.
 KEPT_BYTES = 64 * 1024
 
@@ -95,8 +97,7 @@ class Streams:
 
     def open(self, endpoint: str, request: WatchRequest, now_us: int) -> Stream:
         """Return a new stream for a request that has its id. Its `request` must be sent."""
-        share_count = MORE_COUNT // (len(self._open) + 2)  # leave some for the next stream
-        more_count = min(share_count, MORE_COUNT - self._more_count)
+        more_count = (MORE_COUNT - self._more_count) // SHARE_DIVISOR
         stream = Stream(self, endpoint, replace(request, more_count=more_count), now_us)
         self._open[request.request_id] = stream
         self._more_count += more_count

@@ -325,9 +325,9 @@ class Node:
         """Answer with a packed `Watched` as soon as there are changes, or after `wait_us`.
 
         The answer is a `QueryAnswered` whose index is the revision up to which it is complete.
-        With `more_count`, see `Watches.add`. A stream of an equal request ends.
+        With `more_count`, see `Watches.add`. A watch of an equal request ends.
         """
-        self.watches.end_stream(request)
+        self.watches.end(request)
         if self.watches.is_full:
             self.reject_as_overloaded(request, now_us)
         elif not self._requests.reject_without_data(request, now_us):

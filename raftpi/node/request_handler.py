@@ -290,7 +290,7 @@ class RequestHandler:
         for client_socket, replies in self.take_replies(outcomes).items():
             for identity, frame in client_socket.send(replies):
                 caller = (client_socket, identity, unpack_reply(frame).request_id)
-                self._node.watches.end_stream(caller)
+                self._node.watches.end(caller)
 
     def _reply(self, caller: Caller, reply: Reply) -> None:
         client_socket, identity, _ = caller

@@ -125,7 +125,7 @@ class Watches:
         self._ready: deque[WaitingWatch] = deque()
         self._quiet: dict[Names, dict[int, WaitingWatch]] = {}
         self._quiet_index = 0
-        self._streams: dict[object, WaitingWatch] = {}  # by their requests
+        self._by_request: dict[object, WaitingWatch] = {}
         # The lengths of all prefixes in `_quiet`, and perhaps of earlier ones.
         self._prefix_lengths: set[int] = set()
         self._deadlines: list[tuple[int, int, WaitingWatch]] = []
@@ -157,8 +157,7 @@ class Watches:
             wait_us, more_count = max(wait_us, state.timing.election_max_us), 0
         self._last_number += 1
         waiting = WaitingWatch(self._last_number, request, watch, now_us + wait_us, more_count)
-        if more_count:
-            self._streams[request] = waiting
+        self._by_request[request] = waiting
         self.count += 1
         self._ready.append(waiting)
         heappush(self._deadlines, (waiting.until_us, waiting.number, waiting))
@@ -169,9 +168,9 @@ class Watches:
             self.doubtful.add(waiting)
         self._set_due(now_us)
 
-    def end_stream(self, request: object) -> None:
-        """Forget the stream of this request, if there is one, without a further answer."""
-        waiting = self._streams.get(request) if self._streams else None
+    def end(self, request: object) -> None:
+        """Forget the watch of this request, if there is one, without a further answer."""
+        waiting = self._by_request.get(request)
         if waiting is not None:
             self._take_from_quiet(waiting)
             self._finish(waiting)
@@ -394,8 +393,7 @@ class Watches:
     def _finish(self, waiting: WaitingWatch) -> None:
         waiting.is_answered = True
         self.count -= 1
-        if waiting.more_count:
-            del self._streams[waiting.request]
+        del self._by_request[waiting.request]
 
     def _end_quiet(self, waiting: WaitingWatch) -> None:
         """Go on where the quiet time of a watch has ended. The history before may be gone."""

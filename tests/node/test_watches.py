@@ -383,8 +383,8 @@ def test_many_watches_are_answered_in_rounds_with_pauses():
 def test_a_node_accepts_a_limited_number_of_watches():
     cluster = new_cluster(15, count=1)
     node, board = cluster.node(1), cluster.boards[1]
-    for _ in range(WAITING_LIMIT_COUNT):
-        node.watch(None, keys(b"", node.applied_index), WAIT_US, board.local_us())
+    for number in range(WAITING_LIMIT_COUNT):
+        node.watch(number, keys(b"", node.applied_index), WAIT_US, board.local_us())
     outcome = call(cluster, 1, lambda board: board.watch("watch", keys(), WAIT_US))
     assert isinstance(outcome, NotLeader)
     assert outcome.reason == "overloaded"

@@ -128,11 +128,25 @@ def test_all_streams_of_a_connection_share_one_limit(program):
     program.put()
     for state in states:
         program.read(state)
-    assert sum(request.more_count for request in program.requests) == streams.MORE_COUNT
+    more_counts = [request.more_count for request in program.requests]
+    assert min(more_counts) > 0
+    assert sum(more_counts) <= streams.MORE_COUNT
     program.put()
     for state in states:
         program.read(state)
     assert program.seen[1:] == [program.written[1]] * 20 + [program.written[2]] * 20
+
+
+def test_a_watch_that_is_left_no_share_of_that_limit_is_ended_too(program, monkeypatch):
+    monkeypatch.setattr(streams, "SHARE_DIVISOR", streams.MORE_COUNT)
+    state = program.new_watch()
+    program.caller.start(program.caller.call(watch_calls.next_event(program.caller, state, None)))
+    program.cluster.run_for_us(100_000)
+    assert (program.requests[-1].more_count, program.watches.count) == (0, 2)
+    state.end_stream()
+    program.caller.end_streams()
+    program.cluster.run_for_us(100_000)
+    assert program.watches.count == 1
 
 
 def test_a_short_wait_asks_the_node_although_a_stream_is_open(program):
