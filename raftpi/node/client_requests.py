@@ -430,7 +430,7 @@ class ClientRequests:
     def leadership_lost(self) -> None:
         """Report an unknown outcome for every command that is in the log but not applied."""
         self.connection_lost()
-        self.group_commit = GroupCommit(self._raft.state.limits.group_wait_us)
+        self.group_commit.end_wait()
         leader = self.expected_leader_node_id()
         for request in self.waiting.take_all_commands():
             self._outcomes.append(OutcomeUnknown(request=request, leader=leader))

@@ -6,13 +6,15 @@ commands are in the log, new ones wait until those are written. Then they wait f
 are about to be answered, at most as long as that write took. PostgreSQL's `commit_delay` and the
 `max_batch_time` of ext4 have the same purpose.
 
-A client that is alone never waits. If the clients do not come back in time, because the network is
+Up to three clients never wait. If the clients do not come back in time, because the network is
 slow or they have nothing more to write, commands are appended at once for a while.
 """
 
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.raft.state import ReplicaState
 
+# Fewer commands than this are often in the log by chance, from clients that write only once.
+GROUP_COUNT = 4
 # So many bytes are worth a write of their own.
 FULL_BYTES = 32 * 1024
 # The part of the waits that run out is a moving average with this weight. While it is too high,
@@ -39,9 +41,15 @@ class GroupCommit:
 
     def appended(self, index: int, logged_count: int, now_us: int) -> None:
         """Note an append up to `index`. Now `logged_count` commands in the log have no answer."""
-        is_group = logged_count > 1 and now_us >= self._paused_until_us
+        is_group = logged_count >= GROUP_COUNT and now_us >= self._paused_until_us
         self._index, self._appended_us = index, now_us
         self._until_us = now_us + self._max_wait_us if is_group else 0
+
+    def end_wait(self) -> None:
+        """Let the queued commands go on at once."""
+        self._until_us = 0
+        if self.due_us < NEVER_US:
+            self.due_us = 0
 
     def must_wait(
         self,
