@@ -110,6 +110,16 @@ class ConnectionPool:
                 connection.end_streams()
                 self._take_back(connection, is_usable=True)
 
+    def _take_idle(self, stream: Stream | None) -> ClusterConnection:
+        """Remove and return an idle connection. Raises IndexError if there is none."""
+        if stream is not None:
+            for connection in self._idle.copy():
+                if connection.streams is stream.owner:
+                    with suppress(ValueError):  # a signal handler may have closed it meanwhile
+                        self._idle.remove(connection)
+                        return connection
+        return self._idle.pop()
+
     @contextmanager
     def _connection(self, stream: Stream | None = None) -> Iterator[ClusterConnection]:
         """Lend a connection to one call.
@@ -120,10 +130,8 @@ class ConnectionPool:
             if self._closing.is_set():
                 raise UsageError("this client is closed; create a new one")
             closing = self._closing
-            if stream is not None:
-                self._idle.sort(key=lambda one: one.streams is stream.owner)
             try:
-                connection = self._idle.pop()
+                connection = self._take_idle(stream)
             except IndexError:
                 connection = ClusterConnection(
                     shared_context(), self.endpoints, closing.is_set, self.key, self._latest

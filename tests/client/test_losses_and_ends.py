@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from raftpi.client import AsyncClient, Client
+from raftpi.client import pool as pool_module
 from raftpi.errors import LeaseLost, LockLost, Unavailable, UsageError
 from raftpi.system import clock
 from raftpi.transport.client_protocol import RenewRequest, WatchRequest
@@ -189,6 +190,33 @@ def test_a_signal_handler_may_close_the_client(cluster: FakeCluster, own, pool, 
             assert own.locks()[0].waiting_count == 0
     finally:
         signal.signal(signal.SIGUSR1, before)
+
+
+def test_a_signal_handler_may_make_a_call_while_a_watch_takes_its_connection(
+    cluster: FakeCluster, own
+) -> None:
+    found = []
+
+    def handler(frame, event, _):
+        """A signal may come before any line, here those that look for the stream."""
+        if frame.f_code.co_filename != pool_module.__file__:
+            return None
+        if event == "line" and frame.f_locals.get("stream") is not None:
+            found.append(client.get("k").value)
+        return handler
+
+    with Client(cluster.endpoints) as client:
+        watch = client.watch("k")
+        own.put("k", "1")
+        next(watch)
+        revision = own.put("k", "2")
+        before = sys.gettrace()
+        sys.settrace(handler)
+        try:
+            assert next(watch).revision == revision
+        finally:
+            sys.settrace(before)
+    assert set(found) == {b"2"}
 
 
 def test_closing_ends_all_leases_as_long_as_the_cluster_answers(cluster, make_client) -> None:
