@@ -22,6 +22,7 @@ from bench.systems.raftpi import Raftpi
 
 MakeCluster = Callable[[Path, float], Cluster]
 SYSTEMS: dict[str, MakeCluster] = {"raftpi": Raftpi, "etcd": Etcd}
+ROUND_COUNT = 5
 ATTEMPT_COUNT = 4
 
 
@@ -104,7 +105,7 @@ def main() -> None:
     add("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     add("--profiles", nargs="+", choices=PROFILES, default=list(PROFILES))
     add("--systems", nargs="+", type=_system, help="raftpi, etcd, or source trees of raftpi")
-    add("--rounds", type=int, default=5)
+    add("--rounds", type=int, default=ROUND_COUNT)
     add("--scale", type=float, default=1.0, help="multiplies the duration of each row")
     add("--store", action="store_true", help="replace the results that the manual shows")
     options = parser.parse_args()
@@ -112,6 +113,8 @@ def main() -> None:
     profiles = [name for name in PROFILES if name in options.profiles]
     if options.store and (options.systems or rows != list(ROWS) or profiles != list(PROFILES)):
         parser.error("--store needs all rows, profiles and systems")
+    if options.store and (options.rounds < ROUND_COUNT or options.scale < 1):
+        parser.error(f"--store needs at least {ROUND_COUNT} rounds of the full duration")
     if os.getuid() and ("board" in profiles or "disk" in rows):
         parser.error("the board profile and the row disk need root")
 

@@ -105,9 +105,10 @@ def events(writer: Client, watchers: Sequence[Client], seconds: float) -> Outcom
         while waiting or time.perf_counter() < due_s:
             for client, reply in poller.replies(math.inf if waiting else due_s):
                 if client is writer:
-                    with suppress(StopIteration):
-                        put.send(reply)
-                    waiting.remove(writer)
+                    try:
+                        writer.connection.send(put.send(reply))
+                    except StopIteration:
+                        waiting.remove(writer)
                 elif count := client.count_events(reply):
                     times_s.append(time.perf_counter() - sent_s)
                     if count > 1 or client not in waiting:
