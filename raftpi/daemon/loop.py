@@ -1,9 +1,9 @@
 """One iteration of the event loop of a node, which runs everything but the disk.
 
 Each iteration first handles everything that has arrived, then advances the node once, and then
-carries out what the node returned. So a timer only fires after all messages that arrived before it
-were handled. `StatusAnnouncer` publishes the node's status to systemd, the journal, the status LED
-and dashboards, and `PublishSchedule` decides how often.
+carries out what the node returned. So a timer only fires after the messages of other nodes that
+arrived before it were handled. `StatusAnnouncer` publishes the node's status to systemd, the
+journal, the status LED and dashboards, and `PublishSchedule` decides how often.
 
 `SocketLoop` waits for the next iteration in a daemon. This module needs no sockets and no threads,
 so it also runs in a web page.

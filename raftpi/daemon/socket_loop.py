@@ -35,7 +35,7 @@ PAUSED_US = 20_000
 
 
 class SocketLoop(Loop):
-    """The event loop. A timer fires only after everything that had arrived was handled."""
+    """The event loop. A timer fires only after what other nodes had sent was handled."""
 
     def __init__(
         self,
@@ -114,7 +114,7 @@ class SocketLoop(Loop):
             self._poller.read(found)
             now_us = self._clock_us()
             if now_us - polled_us > PAUSED_US:
-                # Everything that arrived meanwhile must be handled before any timer.
+                # What other nodes have sent meanwhile must be handled before any timer.
                 self._poller.read_all()
                 now_us = self._clock_us()
             is_reloading = self._reload_asked

@@ -2,9 +2,12 @@
 
 A status shows the members of the last configuration in the log. It says neither whether that is
 committed, nor whether it is the joint one, in which a majority of the old voters is still needed.
-But a leader appends the final configuration as soon as it has committed the joint one, unless it
-transfers the leadership. So wait twice in a row until the leader has committed all that
-it had in its log. Every release sends these indexes.
+But a leader appends the final configuration as soon as it has committed the joint one. So wait
+twice in a row until the leader has committed all that it had in its log. Every release sends these
+indexes.
+
+The answer is too early in one case, for at most an election timeout: a leader appends nothing while
+it waits for the target of a leadership transfer, and its status does not show that.
 """
 
 from typing import TYPE_CHECKING

@@ -143,6 +143,7 @@ def test_a_watch_that_is_left_no_share_of_that_limit_is_ended_too(program, monke
     program.caller.start(program.caller.call(watch_calls.next_event(program.caller, state, None)))
     program.cluster.run_for_us(100_000)
     assert (program.requests[-1].more_count, program.watches.count) == (0, 2)
+    state.is_closed = True
     state.end_stream()
     program.caller.end_streams()
     program.cluster.run_for_us(100_000)
