@@ -100,7 +100,7 @@ service: test-environment ansible-environment wheel ## (root) Do every task of a
 mutants: test-environment ## Run mutation tests
 	@$(run) tests.mutants
 
-bench: bench-environment ## (root) Compare the speed with etcd, and update the manual (15 minutes)
+bench: bench-environment ## (root) Compare the speed with etcd, and update the manual (20 minutes)
 	@$(run) bench.compare $(or $(BENCH_ARGS),--store)
 	@$(run) bench.report
 

@@ -8,7 +8,7 @@ import os
 import statistics
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext
+from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -22,7 +22,7 @@ from bench.systems.raftpi import Raftpi
 
 MakeCluster = Callable[[Path, float], Cluster]
 SYSTEMS: dict[str, MakeCluster] = {"raftpi": Raftpi, "etcd": Etcd}
-ROUND_COUNT = 5
+ROUND_COUNT = 7
 ATTEMPT_COUNT = 4
 
 
@@ -49,19 +49,34 @@ def measure(cluster: Cluster, profile: Profile, row: Row, scale: float = 1.0) ->
     raise Failed(f"{row.title}: the leader has changed in each of {ATTEMPT_COUNT} attempts")
 
 
+@contextmanager
+def new_cluster(make: MakeCluster, profile: Profile, has_own_disk: bool) -> Iterator[Cluster]:
+    with (
+        mounted_image() if has_own_disk else nullcontext() as disk,
+        tempfile.TemporaryDirectory(prefix="raftpi-bench-", dir=disk) as directory,
+        make(Path(directory), profile.sync_s) as cluster,
+    ):
+        yield cluster
+
+
 def one_round(
-    make: MakeCluster, profile: Profile, rows: Sequence[str], scale: float
-) -> Iterator[tuple[str, dict[str, float]]]:
-    """Measure each row once. Rows that need the same kind of disk share a new cluster."""
+    systems: dict[str, MakeCluster], profile: Profile, rows: Sequence[str], scale: float
+) -> Iterator[tuple[str, str, dict[str, float]]]:
+    """Measure each row once for each system, and yield row, system and figures.
+
+    The speed of a shared machine changes within seconds. So the systems take turns in each row,
+    while the others are idle. Rows that need the same kind of disk share new clusters.
+    """
     for is_own in (False, True):
         if names := [name for name in rows if ROWS[name].needs_own_disk == is_own]:
-            with (
-                mounted_image() if is_own else nullcontext() as disk,
-                tempfile.TemporaryDirectory(prefix="raftpi-bench-", dir=disk) as directory,
-                make(Path(directory), profile.sync_s) as cluster,
-            ):
+            with ExitStack() as stack:
+                clusters = {
+                    system: stack.enter_context(new_cluster(make, profile, is_own))
+                    for system, make in systems.items()
+                }
                 for name in names:
-                    yield name, measure(cluster, profile, ROWS[name], scale)
+                    for system, cluster in clusters.items():
+                        yield name, system, measure(cluster, profile, ROWS[name], scale)
 
 
 def compare(
@@ -75,12 +90,12 @@ def compare(
     found: results.Results = {p: {r: {s: {} for s in systems} for r in rows} for p in profiles}
     for profile in profiles:
         for number in range(round_count):
-            for system in reversed(systems) if number % 2 else systems:
-                for row, figures in one_round(systems[system], PROFILES[profile], rows, scale):
-                    for name, figure in figures.items():
-                        found[profile][row][system].setdefault(name, []).append(round(figure, 3))
-                    latest = {name: [figure] for name, figure in figures.items()}
-                    print(_line(profile, row, system, latest), flush=True)
+            in_order = dict(reversed(systems.items())) if number % 2 else systems
+            for row, system, figures in one_round(in_order, PROFILES[profile], rows, scale):
+                for name, figure in figures.items():
+                    found[profile][row][system].setdefault(name, []).append(round(figure, 3))
+                latest = {name: [figure] for name, figure in figures.items()}
+                print(_line(profile, row, system, latest), flush=True)
     return found
 
 
