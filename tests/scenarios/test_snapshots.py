@@ -2,6 +2,8 @@
 
 import pytest
 
+from raftpi.node.snapshots import LARGE_STATE_FACTOR, STATE_DIVISOR
+from raftpi.raft.log import size_bytes
 from tests.scenarios.lab import UNRELIABLE, Lab
 
 EVERY = 10
@@ -46,11 +48,16 @@ def lab() -> Lab:
 def test_snapshots_basic() -> None:
     basic = lab()
     rounds(basic)
+    basic.cluster.run_for_us(100_000)  # a snapshot may be under way
     for server in basic.servers:
         state = basic.cluster.node(server).raft.state
         assert state.snapshot is not None
-        behind = state.log.last_index - state.snapshot.index
-        assert behind <= EVERY + 14, "the log behind the snapshot grows"
+        behind = state.log.between(state.snapshot.index + 1, state.log.last_index)
+        # A state that is much larger than these entries gets its next snapshot later.
+        state_bytes = basic.cluster.node(server).machine.size_bytes
+        is_small = size_bytes(behind) * STATE_DIVISOR < state_bytes
+        limit_count = EVERY * (LARGE_STATE_FACTOR if is_small else 1)
+        assert len(behind) < limit_count, "the log behind the snapshot grows"
 
 
 @pytest.mark.parametrize("unreliable", [False, True])
