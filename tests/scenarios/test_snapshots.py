@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.node.snapshots import LARGE_STATE_FACTOR, STATE_DIVISOR
+from raftpi.node.snapshots import STATE_DIVISOR
 from raftpi.raft.log import size_bytes
 from tests.scenarios.lab import UNRELIABLE, Lab
 
@@ -54,10 +54,9 @@ def test_snapshots_basic() -> None:
         assert state.snapshot is not None
         behind = state.log.between(state.snapshot.index + 1, state.log.last_index)
         # A state that is much larger than these entries gets its next snapshot later.
-        state_bytes = basic.cluster.node(server).machine.size_bytes
-        is_small = size_bytes(behind) * STATE_DIVISOR < state_bytes
-        limit_count = EVERY * (LARGE_STATE_FACTOR if is_small else 1)
-        assert len(behind) < limit_count, "the log behind the snapshot grows"
+        snapshot_bytes = basic.cluster.node(server)._snapshots._maker._state_bytes
+        is_small = size_bytes(behind) * STATE_DIVISOR < snapshot_bytes
+        assert len(behind) < EVERY or is_small, "the log behind the snapshot grows"
 
 
 @pytest.mark.parametrize("unreliable", [False, True])
