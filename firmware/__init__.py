@@ -1,0 +1,1 @@
+"""raftpi on microcontrollers: the firmware, its build, and the tools for a computer."""
