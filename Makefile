@@ -6,6 +6,7 @@
 #   PYTEST_ARGS='-k election'                    arguments for pytest; '-n 0 --pdb' for debugging
 #   BENCH_ARGS='--rounds 1 --rows put'           arguments for bench.compare; the manual stays as it is
 #   GREENHOUSE_S=60                              how long `make greenhouse` takes, in seconds
+#   MICROPYTHON=PATH                             a 32-bit MicroPython, or `none`; see scripts/micropython.sh
 
 VENV ?= .venv
 PYTHON ?=
@@ -14,10 +15,12 @@ BENCH_ARGS ?=
 
 run := $(VENV)/bin/python -m
 environment := PYTHON='$(PYTHON)' sh scripts/environment.sh '$(VENV)'
+micropython_types := sh scripts/micropython_types.sh '$(VENV)'
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-slow search images test-root test-boards test-gpio test-kubernetes lint format \
     coverage soak service greenhouse mutants bench animation pictures playground wheel clean \
+    firmware firmware-demo firmware-environment micropython-environment \
     bench-environment demo-environment test-environment \
     browser-environment proxy-environment metrics-environment ansible-environment conda-environment \
     mqtt-environment kubernetes-environment
@@ -43,10 +46,10 @@ demo: demo-environment ## Run a cluster of three nodes and show it in the termin
 check: lint ## Check style and types, and test the algorithm, the storage and the key-value store (a minute)
 	@$(pytest) --dist worksteal -m '$(quick)' tests/raft tests/storage tests/kv $(PYTEST_ARGS)
 
-test: metrics-environment lint ## Check style and types, and run all tests that are quick and need no root
+test: metrics-environment micropython-environment lint ## Check style and types, and run all tests that are quick and need no root
 	@$(pytest) --dist loadfile -m '$(quick)' $(PYTEST_ARGS)
 
-test-slow: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment playground ## Run the slow tests that need no root
+test-slow: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment micropython-environment playground ## Run the slow tests that need no root
 	@$(pytest) --dist worksteal -m 'slow and not alone and not root and not soak' $(PYTEST_ARGS) || $(none_is_fine)
 	@$(run) pytest -m 'slow and alone and not root and not soak' $(PYTEST_ARGS) || $(none_is_fine)
 
@@ -78,19 +81,21 @@ lint: test-environment ## Check style, format, layers and types
 	@$(run) ruff format --check --quiet . \
 	    || { echo 'Some files are not formatted. Run: make format' >&2; exit 1; }
 	@found=$$($(VENV)/bin/lint-imports --no-logo) || { echo "$$found" >&2; exit 1; }
-	@$(run) mypy --no-error-summary raftpi
+	@$(run) mypy --no-error-summary raftpi firmware/*.py firmware/build
+	@$(micropython_types) rp2-rpi_pico_w firmware/device $(wildcard firmware/http_client examples/sensor)
+	@$(if $(wildcard firmware/http_client),$(micropython_types) esp32 firmware/http_client)
 
 format: test-environment ## Format all files
 	@$(run) ruff check --fix --quiet . || true
 	@$(run) ruff format --quiet .
 
-coverage: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment playground ## Run the tests and show the code that they do not reach
+coverage: browser-environment proxy-environment metrics-environment mqtt-environment ansible-environment conda-environment micropython-environment playground ## Run the tests and show the code that they do not reach
 	@$(run) coverage erase
 	@$(run) coverage run -m pytest -m 'not root and not soak' $(PYTEST_ARGS)
 	@$(run) coverage combine --quiet
 	@$(run) coverage report
 
-soak: browser-environment playground ## Run the tests that take hours
+soak: browser-environment micropython-environment playground ## Run the tests that take hours
 	@$(run) pytest -m 'soak and not boards' $(PYTEST_ARGS)
 
 greenhouse: test-environment ## Test the example of a greenhouse while boards are killed (five minutes)
@@ -121,6 +126,12 @@ playground: test-environment ## Build the site with a cluster in the browser, di
 	@$(run) playground.build
 	@du -sh dist/playground
 
+firmware: firmware-environment ## Build the folder for a Raspberry Pi Pico W, dist/firmware
+	@$(run) firmware.build
+
+firmware-demo: micropython-environment ## Run five members on MicroPython and show their LEDs in the terminal
+	@$(run) firmware.demo
+
 wheel: test-environment ## Build the wheel into dist/
 	@$(run) pip -qq --disable-pip-version-check wheel --no-deps --wheel-dir dist .
 	@ls -l dist/*.whl
@@ -128,13 +139,19 @@ wheel: test-environment ## Build the wheel into dist/
 clean: ## Delete everything that the other targets created, also .venv
 	@rm -rf '$(VENV)' '$(VENV)-ansible' build dist raftpi.egg-info .coverage .coverage.* \
 	    .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
-	@find raftpi tests -name __pycache__ -type d -prune -exec rm -rf {} +
+	@find raftpi firmware tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
 bench-environment: test-environment
 	@sh scripts/bench_etcd.sh
 
 demo-environment:
 	@$(environment) demo
+
+firmware-environment:
+	@$(environment) firmware
+
+micropython-environment: firmware-environment
+	@sh scripts/micropython.sh '$(VENV)'
 
 browser-environment: test-environment
 	@sh scripts/chromium.sh

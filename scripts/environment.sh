@@ -3,8 +3,8 @@
 #
 #   scripts/environment.sh VENV EXTRA
 #
-# EXTRA is `demo` or `test` (which includes demo). The variable PYTHON can set the interpreter. The
-# stamp in VENV contains a checksum of pyproject.toml, to detect changes.
+# EXTRA is `demo`, `firmware` or `test`; each includes those before it. The variable PYTHON can set
+# the interpreter. The stamps in VENV contain a checksum of pyproject.toml, to detect changes.
 set -eu
 
 venv=$1
@@ -64,12 +64,9 @@ is_usable() {
     [ "$("$PYTHON" -c "$base" 2>/dev/null)" = "$("$venv/bin/python" -c "$base")" ]
 }
 
-if is_usable; then
-    for stamp in "$venv/stamp-$extra" "$venv/stamp-test"; do
-        if [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(recipe)" ]; then
-            exit 0
-        fi
-    done
+stamp=$venv/stamp-$extra
+if is_usable && [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(recipe)" ]; then
+    exit 0
 fi
 
 say "Creating $venv for \`make $extra\` (only once; this may take two minutes)"
@@ -96,8 +93,10 @@ rm -rf "$venv"
 "$python" -m venv "$venv"
 case $extra in
     demo) extras=demo ;;
-    *) extras=demo,$extra ;;
+    firmware) extras=demo,firmware ;;
+    test) extras=demo,firmware,test ;;
 esac
 "$venv/bin/python" -m pip -qq --disable-pip-version-check install -e ".[$extras]"
 printf '%s\n' "$PWD" >"$venv/place"
-recipe >"$venv/stamp-$extra"
+IFS=,
+for included in $extras; do recipe >"$venv/stamp-$included"; done

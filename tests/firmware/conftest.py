@@ -1,5 +1,4 @@
 import os
-import shutil
 import sys
 from pathlib import Path
 
@@ -11,10 +10,12 @@ from firmware.build import build
 @pytest.fixture(scope="session")
 def micropython():
     """The path of a 32-bit MicroPython."""
-    found = shutil.which(os.environ.get("MICROPYTHON") or Path(sys.prefix, "bin", "micropython"))
-    if found is None:
+    if os.environ.get("MICROPYTHON") == "none":
+        pytest.skip("MICROPYTHON=none")
+    path = Path(sys.prefix, "bin", "micropython")
+    if not path.exists():
         pytest.fail("MicroPython is missing. Run: make micropython-environment", pytrace=False)
-    return Path(found).absolute()
+    return path
 
 
 @pytest.fixture(scope="session")

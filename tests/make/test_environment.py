@@ -103,14 +103,16 @@ def creation_calls(extras: str) -> list[str]:
 def test_the_environment_has_the_packages_of_its_extra(machine: Machine) -> None:
     assert machine.make("demo").returncode == 0
     assert machine.calls() == creation_calls("demo")
+    assert machine.make("firmware").returncode == 0
+    assert machine.calls() == creation_calls("demo,firmware")
     assert machine.make("test").returncode == 0
-    assert machine.calls() == creation_calls("demo,test")
+    assert machine.calls() == creation_calls("demo,firmware,test")
 
 
 def test_an_existing_environment_is_not_changed(machine: Machine) -> None:
     machine.make("test")
     machine.calls()
-    for extra in ("test", "demo"):
+    for extra in ("test", "firmware", "demo"):
         finished = machine.make(extra)
         assert (finished.returncode, finished.stdout, finished.stderr) == (0, "", "")
     assert machine.calls() == []
@@ -122,7 +124,7 @@ def test_a_change_of_pyproject_creates_it_again(machine: Machine) -> None:
     machine.calls()
     (machine.repository / "pyproject.toml").write_text("[project]\nname = 'x'\n")
     machine.make("test")
-    assert machine.calls() == creation_calls("demo,test")
+    assert machine.calls() == creation_calls("demo,firmware,test")
     assert not (machine.repository / ".venv" / "old").exists()
 
 
@@ -131,7 +133,7 @@ def test_a_moved_repository_creates_it_again(machine: Machine) -> None:
     machine.calls()
     machine.repository = machine.repository.rename(machine.root / "elsewhere")
     machine.make("test")
-    assert machine.calls() == creation_calls("demo,test")
+    assert machine.calls() == creation_calls("demo,firmware,test")
 
 
 def test_another_interpreter_creates_it_again(machine: Machine) -> None:
@@ -142,7 +144,7 @@ def test_another_interpreter_creates_it_again(machine: Machine) -> None:
     text = (machine.bin / "python3").read_text().replace(f"cat {machine.root}/base", "echo other")
     machine.add_program("python3.12", text)
     machine.make("test", PYTHON="python3.12")
-    assert machine.calls() == creation_calls("demo,test")
+    assert machine.calls() == creation_calls("demo,firmware,test")
 
 
 def test_an_incomplete_environment_is_created_again(machine: Machine) -> None:
@@ -151,7 +153,7 @@ def test_an_incomplete_environment_is_created_again(machine: Machine) -> None:
     for stamp in (machine.repository / ".venv").glob("stamp-*"):
         stamp.unlink()
     machine.make("test")
-    assert machine.calls() == creation_calls("demo,test")
+    assert machine.calls() == creation_calls("demo,firmware,test")
 
 
 def test_a_missing_venv_package_is_reported_with_the_command_to_install_it(
@@ -170,7 +172,7 @@ def test_root_installs_a_missing_venv_package(machine: Machine) -> None:
     assert machine.make("test").returncode == 0
     assert machine.calls() == [
         "apt-get install -y --no-install-recommends python3.11-venv",
-        *creation_calls("demo,test"),
+        *creation_calls("demo,firmware,test"),
     ]
 
 
