@@ -41,7 +41,7 @@ class Store:
     def __init__(self) -> None:
         self.image = bytearray(IMAGE_BYTES)
 
-    def load(self, image: bytes | bytearray) -> None:
+    def load(self, image: bytes | bytearray | memoryview) -> None:
         """Replace the state with that of an image. Raises ValueError if its length is wrong."""
         if len(image) != IMAGE_BYTES:
             raise ValueError("the image of a store has another length")
