@@ -1,0 +1,156 @@
+"""Puts the stand-ins together, and starts as a Pico W does.
+
+The first argument is the image of the flash, which is made if it is missing. Options:
+
+    settings=PATH   copy this file into the flash, and wire the LED as it says
+    loss=N          lose N percent of the datagrams that arrive (default 0)
+    erase_ms=N      time to erase a block (default 0; typical for the chip: 45)
+    seed=N          of the losses, and of how far an operation gets before a power cut
+    cut_after=N     as the command `cut N`, before main.py starts
+    version=N       claim to be MicroPython 1.N (default 26, whose socket is imitated)
+
+Commands on stdin, one a line. The process ends when stdin is closed. SIGINT is Ctrl-C.
+
+    wifi on|off|denied     the access point works, is gone, or refuses the password
+    wifi deaf|mute|stuck   until it is powered off, the radio does not receive, send or join
+    loss N                 as the option
+    cut N                  the power fails during the Nth next operation of the flash
+    skip N                 N milliseconds pass at once
+    hang, fail             the current call never returns, or raises MemoryError
+    report                 ask for that event
+
+Events on stdout, one JSON object a line. The serial console is stderr.
+
+    {"led": [R, G, B]}     the light has changed; each part is from 0 to 1
+    {"report": {"erases": N, "overflowed": N}}   blocks erased, and datagrams that met a full queue
+    {"radio": {"country": "DE", "saves_power": false}}   comes before each report
+    {"reset": "watchdog" | "software" | "power"}   the process ends
+"""
+
+import json
+import os
+import random
+import sys
+from typing import Any, NoReturn
+
+import vfs
+
+from firmware.unix import clock, lwip, machine, network, process, rp2
+from firmware.unix.rp2 import flash
+
+_SETTINGS_PATH = "/settings.json"
+
+
+class _System:
+    """Stands in for `sys` and `sys.implementation`."""
+
+    name = "micropython"
+    _machine = "Raspberry Pi Pico W with RP2040"
+
+    def __init__(self, minor: int) -> None:
+        self.implementation = self
+        self.version = (1, minor, 0, "")
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(sys, name)
+
+
+def power_on(folder: str, arguments: list[str]) -> NoReturn:
+    """Run `folder`/main.py with the modules in `folder`/lib."""
+    options = _parse_options(arguments)
+    try:
+        flash.attach(arguments[0])
+    except OSError as error:
+        process.refuse(f"cannot open {arguments[0]}: {error}")
+    main = compile(_read(folder + "/main.py"), "main.py", "exec")
+    _mount(folder, _read(options["settings"]) if options["settings"] else None)
+    _wire_led()
+    random.seed(int(options["seed"]))
+    lwip.udp.loss_percent = int(options["loss"])
+    flash.erase_ms, flash.cut_after = int(options["erase_ms"]), int(options["cut_after"])
+    flash.erase_count = 0
+    _add_commands()
+    modules: Any = sys.modules
+    modules.update(machine=machine, network=network, rp2=rp2, socket=lwip, select=lwip, time=clock)
+    modules["sys"] = _System(int(options["version"]))
+    try:
+        exec(main, {"__name__": "__main__"})
+    except BaseException as error:  # noqa: BLE001
+        sys.print_exception(error)
+    # The chip now waits at its prompt, and the watchdog goes on.
+    print(">>>")
+    while True:
+        clock.sleep_ms(1000)
+
+
+def _parse_options(arguments: list[str]) -> dict[str, str]:
+    options = {"settings": "", "loss": "0", "erase_ms": "0", "cut_after": "0", "version": "26"}
+    options["seed"] = str(int.from_bytes(os.urandom(3), "big"))
+    if not arguments:
+        process.refuse("name the image of the flash")
+    for argument in arguments[1:]:
+        name, _, value = argument.partition("=")
+        if name not in options or not (name == "settings" or value.isdigit()):
+            process.refuse(f"unknown option, or no whole number: {argument}")
+        options[name] = value
+    return options
+
+
+def _read(path: str) -> bytes:
+    try:
+        with open(path, "rb") as file:  # noqa: PTH123
+            return file.read()
+    except OSError as error:
+        process.refuse(f"cannot read {path}: {error}")
+
+
+def _mount(folder: str, settings: bytes | None) -> None:
+    """Make the flash the root, as ports/rp2/modules/_boot.py does. /lib stays on this machine."""
+    library = vfs.VfsPosix(folder + "/lib")
+    try:
+        root = vfs.VfsLfs2(flash, progsize=rp2.PAGE_BYTES)
+    except OSError:
+        vfs.VfsLfs2.mkfs(flash, progsize=rp2.PAGE_BYTES)
+        root = vfs.VfsLfs2(flash, progsize=rp2.PAGE_BYTES)
+    vfs.umount("/")
+    vfs.mount(root, "/")
+    vfs.mount(library, "/lib")
+    sys.path[:] = ["/lib"]
+    if settings is not None:
+        with open(_SETTINGS_PATH, "wb") as file:  # noqa: PTH123
+            file.write(settings)
+
+
+def _wire_led() -> None:
+    try:
+        with open(_SETTINGS_PATH) as file:  # noqa: PTH123
+            led = json.load(file)["led"]
+        machine.led.pins, machine.led.common_anode = led["pins"], led["common_anode"]
+    except (OSError, ValueError, KeyError, TypeError):
+        pass  # The usual wiring stays.
+
+
+def _add_commands() -> None:
+    def report(_: str) -> None:
+        radio = network.radio
+        process.emit("radio", {"country": radio.country, "saves_power": radio.saves_power})
+        process.emit(
+            "report", {"erases": flash.erase_count, "overflowed": lwip.udp.overflowed_count}
+        )
+
+    def hang(_: str) -> None:
+        while True:
+            pass
+
+    def fail(_: str) -> None:
+        raise MemoryError("memory allocation failed")
+
+    process.commands.update(
+        wifi=network.radio.change,
+        loss=lambda percent: setattr(lwip.udp, "loss_percent", int(percent)),
+        cut=lambda count: setattr(flash, "cut_after", int(count)),
+        skip=lambda duration_ms: clock.skip(int(duration_ms)),
+        hang=hang,
+        fail=fail,
+        report=report,
+    )
