@@ -5,7 +5,9 @@ that was cut anywhere is noticed. littlefs makes all changes to a file durable w
 none; `os.rename` is atomic too. It copies the last block for each append, which costs one erase.
 """
 
-# ruff: noqa: PTH (MicroPython has no pathlib)
+# MicroPython has no pathlib.
+# ruff: noqa: PTH
+
 import errno
 import os
 import struct

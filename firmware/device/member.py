@@ -85,7 +85,9 @@ class Member:
         if self.replica is None:
             self._found()
         if self._clock() >= self._greeting_us:
-            self._greeting_us = self._clock() + self._settings.timing.heartbeat_us
+            # With a fixed interval, the same datagram could meet a full socket each time.
+            interval_us = self._settings.timing.heartbeat_us
+            self._greeting_us = self._clock() + interval_us // 2 + self._random.below(interval_us)
             if self.replica is None:
                 self._founding.ask()
             else:
