@@ -45,8 +45,8 @@ def problems(statuses: Statuses) -> list[str]:
     found = []
     if silent:
         found.append(
-            f"no answer from {_members(silent)}: off or not in the Wi-Fi, at another address, or "
-            "with other keys"
+            f"no answer from {_members(silent)}: off, stopped, not in the Wi-Fi, at another "
+            "address, or with other keys"
         )
     if has_leader(statuses):
         doubting = [one.id for one in answered if one.in_doubt]
@@ -57,6 +57,9 @@ def problems(statuses: Statuses) -> list[str]:
             found.append(f"out of touch with the leader: {_members(cut_off)}")
     elif answered:
         found.append(_why_no_leader(answered, len(statuses)))
+    stuck = [one.id for one in answered if one.led == "NEEDS_PERSON"]
+    if stuck:
+        found.append(f"the leader's log contradicts committed entries of {_members(stuck)}")
     if any(one.key_count == MAX_KEYS for one in answered):
         found.append(f"the store is full: it has {MAX_KEYS} keys, and refuses new ones")
     return found
