@@ -79,7 +79,9 @@ def write(store, index, operation, key, **fields):
     return store.apply(index, replace(command, **fields))
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 9))]
+)
 def test_random_writes_with_repeats_and_replays_agree_with_the_model(seed):
     store, model, codes = Store(), Model(), set()
     for index, command in enumerate(random_commands(seed, 1200), 1):
