@@ -124,6 +124,19 @@ def test_a_full_store_refuses_only_new_keys():
     assert write(store, 54, PUT, b"new").code == protocol.OK
 
 
+def test_a_forgotten_deletion_is_not_applied_again_and_counts_as_a_change():
+    store = Store()
+    write(store, 1, PUT, b"other")
+    write(store, 2, PUT, b"k")
+    deletion = Command(operation=DELETE, key=b"k", client=b"deleting", sequence=1, after=2)
+    done = store.apply(3, deletion)
+    for index in range(4, 4 + MAX_CLIENTS):
+        assert store.look(deletion) == done
+        write(store, index, CREATE, b"other")
+    assert store.look(deletion) == Result(code=protocol.TOO_OLD, index=3, revision=3)
+    assert store.look(replace(deletion, after=3)) is None
+
+
 def test_an_empty_value_is_not_a_missing_key():
     store, get = Store(), Command(operation=protocol.GET, key=b"k")
     assert store.read(0, get) == Result(code=protocol.MISSING)
