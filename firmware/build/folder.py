@@ -22,7 +22,7 @@ def build(target: Path, *, unix: bool = False, root: Path = ROOT) -> None:
     Raises BuildError, and changes nothing, if a source cannot be translated or if `target` holds
     other files.
     """
-    earlier = _earlier_build(target)
+    _check_is_replaceable(target)
     files = {Path("main.py"): MAIN}
     for module in lowered_modules(root, (DEVICE, UNIX) if unix else (DEVICE,)):
         if module.name == f"{UNIX}.run":
@@ -30,7 +30,7 @@ def build(target: Path, *, unix: bool = False, root: Path = ROOT) -> None:
         else:
             files[_place(module)] = _compile(module)
 
-    for path in earlier:
+    for path in (target / "lib", target / "unix"):
         if path.is_dir():
             shutil.rmtree(path)
     for path, content in files.items():
@@ -38,14 +38,15 @@ def build(target: Path, *, unix: bool = False, root: Path = ROOT) -> None:
         (target / path).write_bytes(content)
 
 
-def _earlier_build(target: Path) -> list[Path]:
-    """Return the directories of an earlier build. Raises BuildError for anything else in there."""
+def _check_is_replaceable(target: Path) -> None:
+    """Raise BuildError if there is anything but an earlier build."""
+    if target.exists() and not target.is_dir():
+        raise BuildError(f"{target} is not a folder.")
     for path in sorted(target.rglob("*")):
         name = path.relative_to(target).as_posix()
         is_built = path.is_dir() or BUILT_FILE.fullmatch(name)
         if path.is_symlink() or not (is_built or (name == "main.py" and path.read_bytes() == MAIN)):
             raise BuildError(f"{path} is not from a build. Move it, or build into another folder.")
-    return [target / "lib", target / "unix"]
 
 
 def _place(module: Module) -> Path:

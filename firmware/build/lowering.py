@@ -104,6 +104,8 @@ class _Lowering(_Transformer):
         if "Protocol" in map(name_of, node.bases):
             self.removed.add(node.name)
             return None
+        if any(name_of(base) in self._enums for base in node.bases):
+            raise Unsupported(node, "an enum cannot be derived from another enum")
         node.body = [
             one
             for one in node.body
@@ -155,8 +157,13 @@ class _Lowering(_Transformer):
         return self.generic_visit(node)
 
     def visit_Subscript(self, node: ast.Subscript) -> ast.AST:
-        if isinstance(node.value, ast.Name) and node.value.id in self._enums:
+        if self._names_enum(node.value):
             raise Unsupported(node, "an enum cannot be indexed: use getattr")
+        return self.generic_visit(node)
+
+    def visit_Compare(self, node: ast.Compare) -> ast.AST:
+        if isinstance(node.ops[0], ast.In | ast.NotIn) and self._names_enum(node.comparators[0]):
+            raise Unsupported(node, "`in` an enum is not supported: use isinstance")
         return self.generic_visit(node)
 
     def visit_For(self, node: ast.For | ast.comprehension) -> ast.AST:
@@ -178,9 +185,14 @@ class _Lowering(_Transformer):
         method = ast.Attribute(ast.Constant(template), "format", ast.Load())
         return ast.copy_location(ast.Call(method, values, []), node)
 
+    def _names_enum(self, node: ast.expr) -> bool:
+        return (
+            getattr(node, "id", None) in self._enums or getattr(node, "attr", None) in self._enums
+        )
+
     def _members_if_enum(self, node: ast.expr) -> ast.expr:
         """MicroPython cannot iterate over a class."""
-        if isinstance(node, ast.Name) and node.id in self._enums:
+        if self._names_enum(node):
             return ast.copy_location(ast.Attribute(node, "_members", ast.Load()), node)
         return node
 

@@ -54,7 +54,9 @@ def lowered_modules(root: Path, entry_packages: tuple[str, ...]) -> list[Module]
                 is_algorithm = name.startswith(ALGORITHM)
                 removed[name] = lower(trees[name], enums=enums, drop_search_methods=is_algorithm)
                 wanted += _imported_modules(trees[name], paths)
-            wanted.append(name.rpartition(".")[0] or name)
+            package = name.rpartition(".")[0]
+            if package in paths:
+                wanted.append(package)
 
     for name in removed:
         with _errors_in(paths[name]):
@@ -72,6 +74,8 @@ def _errors_in(path: Path) -> Iterator[None]:
         raise BuildError(f"{path}:{error}") from None
     except SyntaxError as error:
         raise BuildError(f"{path}:{error.lineno or 1}: {error.msg}") from None
+    except ValueError as error:  # null bytes, as in UTF-16
+        raise BuildError(f"{path}:1: {error}") from None
 
 
 def _imported_modules(tree: ast.Module, known: dict[str, Path]) -> Iterator[str]:
@@ -92,6 +96,7 @@ def _imported_modules(tree: ast.Module, known: dict[str, Path]) -> Iterator[str]
 
 def _check_imported_names(tree: ast.Module, removed: dict[str, set[str]]) -> None:
     """Refuse `from module import name` and `module.name` if the lowering has removed the name."""
+    all_removed = set().union(*removed.values())
     modules = {name: name for name in removed}
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom):
@@ -100,7 +105,7 @@ def _check_imported_names(tree: ast.Module, removed: dict[str, set[str]]) -> Non
                 if alias.name in removed.get(str(node.module), ()):
                     raise Unsupported(alias, f"{alias.name} does not exist on a device")
     for node in ast.walk(tree):
-        if isinstance(node, ast.Attribute):
+        if isinstance(node, ast.Attribute) and node.attr in all_removed:
             module = modules.get(ast.unparse(node.value), "")
             if node.attr in removed.get(module, ()):
                 raise Unsupported(node, f"{node.attr} does not exist on a device")

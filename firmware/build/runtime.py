@@ -47,7 +47,7 @@ class Enum:
         """Return the member with this value. Raises ValueError if there is none."""
         member: Self
         for member in cls._members:
-            if member.value == value:
+            if member is value or member.value == value:
                 return member
         raise ValueError(f"{value!r} is not a valid {cls.__name__}")
 
