@@ -5,9 +5,6 @@ that was cut anywhere is noticed. littlefs makes all changes to a file durable w
 none; `os.rename` is atomic too. It copies the last block for each append, which costs one erase.
 """
 
-# MicroPython has no pathlib.
-# ruff: noqa: PTH
-
 import errno
 import os
 import struct

@@ -75,7 +75,7 @@ class Member:
             self._founding.receive(sender, kind, body, self._stage)
         elif kind != GREETING and self.replica is not None:
             message = self._codec.unpack_message(sender, kind, body)
-            self.replica.step(message)
+            self.replica.receive(message)
             last_index = self.replica.raft.state.log.last_index
             if isinstance(message, Heartbeat) and last_index >= self._wanted_index:
                 self._wanted_index, self._wanted_us = message.leader_commit_index, self._clock()
