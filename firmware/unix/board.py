@@ -1,5 +1,8 @@
 """Puts the stand-ins together, and starts as a Pico W does.
 
+The stand-ins need about 20 KB of heap. So give the interpreter 210K or more: all that exceeds a
+heap of 190K for the firmware is taken away before main.py starts.
+
 The first argument is the image of the flash, which is made if it is missing. Options:
 
     settings=PATH   copy this file into the flash, and wire the LED as it says
@@ -27,6 +30,7 @@ Events on stdout, one JSON object a line. The serial console is stderr.
     {"reset": "watchdog" | "software" | "power"}   the process ends
 """
 
+import gc
 import json
 import os
 import random
@@ -39,6 +43,8 @@ from firmware.unix import clock, lwip, machine, network, process, rp2
 from firmware.unix.rp2 import flash
 
 _SETTINGS_PATH = "/settings.json"
+# What is free of a heap of 190K without the stand-ins, once littlefs is mounted.
+_FREE_BYTES = 187_000
 
 
 class _System:
@@ -73,8 +79,10 @@ def power_on(folder: str, arguments: list[str]) -> NoReturn:
     modules: Any = sys.modules
     modules.update(machine=machine, network=network, rp2=rp2, socket=lwip, select=lwip, time=clock)
     modules["sys"] = _System(int(options["version"]))
+    gc.collect()
+    surplus = bytearray(max(0, gc.mem_free() - _FREE_BYTES))
     try:
-        exec(main, {"__name__": "__main__"})
+        exec(main, {"__name__": "__main__", "surplus": surplus})
     except BaseException as error:  # noqa: BLE001
         sys.print_exception(error)
     # The chip now waits at its prompt, and the watchdog goes on.

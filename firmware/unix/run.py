@@ -1,6 +1,6 @@
 """Runs the built main.py, unchanged, on MicroPython's unix port.
 
-    micropython -X heapsize=190K unix/run.py IMAGE [OPTION=VALUE ...]
+    micropython -X heapsize=210K unix/run.py IMAGE [OPTION=VALUE ...]
 
 board.py explains the options, the commands on stdin and the events on stdout.
 """

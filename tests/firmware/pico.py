@@ -88,7 +88,7 @@ def start(micropython, built, tmp_path):
                 folder = shutil.copytree(built, tmp_path / "folder", dirs_exist_ok=True)
                 (folder / "main.py").write_text(program)
             script = [folder / "unix/run.py", tmp_path / image, *options]
-            pico = Pico([micropython, "-X", "heapsize=190K", *script])
+            pico = Pico([micropython, "-X", "heapsize=256K", *script])
             stack.callback(pico.close)
             return pico
 

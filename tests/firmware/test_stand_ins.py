@@ -1,5 +1,7 @@
 """The stand-ins are no kinder than a Pico W. Small programs run in place of the firmware."""
 
+import subprocess
+
 import pytest
 
 from tests.firmware.pico import free_ports, start, udp_socket  # noqa: F401
@@ -110,7 +112,10 @@ def test_the_watchdog_ends_a_process_that_hangs(start):
     assert start(program=program).end() == ["watchdog"]
 
 
-def test_the_stand_ins_leave_the_heap_to_the_firmware(start):
-    pico = start(program="import gc\ngc.collect()\nprint(gc.mem_alloc())")
+def test_the_firmware_has_no_more_than_a_heap_of_190_kb(start, micropython):
+    program = "import gc\ngc.collect()\nprint(gc.mem_free())"
+    pico = start(program=program)
     pico.until_printed(">>>")
-    assert int(pico.console[0]) < 24_000
+    alone = subprocess.check_output([micropython, "-X", "heapsize=190K", "-c", program])
+    # littlefs has its buffers in the heap, also on the chip.
+    assert 2000 < int(alone) - int(pico.console[0]) < 4000
