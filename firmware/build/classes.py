@@ -4,7 +4,8 @@ import ast
 
 from firmware.build.syntax import Unsupported, name_of, statement
 
-# Without `frozen` and `unsafe_hash`, CPython raises errors that a device does not. No more differs.
+# A device does not enforce `frozen` and `slots`, and can hash every dataclass. That only concerns
+# code that fails in CPython.
 DATACLASS_OPTIONS = ("frozen", "slots", "kw_only", "unsafe_hash")
 DERIVED_FIELD = {"init": "False", "repr": "False", "compare": "False"}
 
@@ -13,8 +14,7 @@ def lower_dataclass(node: ast.ClassDef) -> None:
     """Replace the decorator and the fields by the base class Data, `_fields` and `__init__`."""
     options = _options(node)
     fields = [one for one in node.body if isinstance(one, ast.AnnAssign) and _is_field(one)]
-    others = [one for one in node.body if one not in fields]
-    methods = [one.name for one in others if isinstance(one, ast.FunctionDef)]
+    methods = [one.name for one in node.body if isinstance(one, ast.FunctionDef)]
     if "__init__" in methods:
         raise Unsupported(node, "a dataclass with its own __init__: use a plain class")
 
@@ -34,11 +34,11 @@ def lower_dataclass(node: ast.ClassDef) -> None:
         body.append("self.__post_init__()")
     init = f"def __init__(self, {', '.join(parameters)}): {'; '.join(body) or 'pass'}"
 
+    end = node.body.index(fields[-1]) + 1 if fields else 0
+    node.body[end:end] = [statement(f"_fields = {tuple(names)}", node), statement(init, node)]
     # Without slots, a default is also an attribute of the class.
-    defaults = [one for one in fields if name_of(one.target) in names and "slots" not in options]
-    made = [statement(f"_fields = {tuple(names)}", node), statement(init, node)]
-    attributes = [one for one in others if not isinstance(one, ast.FunctionDef)]
-    node.body = [*attributes, *defaults, *made, *(one for one in others if one not in attributes)]
+    kept = [] if "slots" in options else [one for one in fields if name_of(one.target) in names]
+    node.body = [one for one in node.body if one not in fields or one in kept]
     node.bases = [ast.Name("_Data", ast.Load())]
     node.decorator_list = []
 

@@ -67,7 +67,7 @@ class _Lowering(_Transformer):
     def __init__(self, enums: Collection[str], drop_search_methods: bool) -> None:
         self.removed: set[str] = set()
         self._enums = enums
-        self._dropped_methods = SEARCH_METHODS if drop_search_methods else ()
+        self._drop_search_methods = drop_search_methods
 
     def visit_Module(self, node: ast.Module) -> ast.AST:
         aliases = [one for one in node.body if _alias_name(one)]
@@ -106,11 +106,8 @@ class _Lowering(_Transformer):
             return None
         if any(name_of(base) in self._enums for base in node.bases):
             raise Unsupported(node, "an enum cannot be derived from another enum")
-        node.body = [
-            one
-            for one in node.body
-            if not (isinstance(one, ast.FunctionDef) and one.name in self._dropped_methods)
-        ]
+        if self._drop_search_methods:
+            node.body = [one for one in node.body if not _is_search_method(one)]
         if _is_enum(node):
             make_members = lower_enum(node)
             return [self.generic_visit(node), make_members]
@@ -148,7 +145,8 @@ class _Lowering(_Transformer):
             node.args = [self._members_if_enum(argument) for argument in node.args]
         method = node.func.attr if isinstance(node.func, ast.Attribute) else ""
         if method in SEARCH_METHODS and not node.args and not node.keywords:
-            raise Unsupported(node, f"{method}() is for the search, and is left out on a device")
+            reason = "copy() and key() are for the search. Write list(x), dict(x), or another name"
+            raise Unsupported(node, reason)
         return self.generic_visit(node)
 
     def visit_Attribute(self, node: ast.Attribute) -> ast.AST:
@@ -221,6 +219,12 @@ def _is_enum(node: ast.ClassDef) -> bool:
     if len(node.bases) > 1:
         raise Unsupported(node, "an enum can have no other base class")
     return True
+
+
+def _is_search_method(node: ast.stmt) -> bool:
+    if not isinstance(node, ast.FunctionDef) or node.decorator_list:
+        return False
+    return node.name in SEARCH_METHODS and ast.unparse(node.args) == "self"
 
 
 def _alias_name(node: ast.stmt) -> str:

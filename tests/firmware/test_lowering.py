@@ -30,8 +30,9 @@ PROGRAMS = {
             "The docstring of a field."
             def moved(self) -> "Point":
                 return replace(self, x=self.x + self.STEP)
+            shifted = moved
         FIRST = 5
-        print(Point(1), Point(1, 2).moved(), Point.count, Point.y)
+        print(Point(1), Point(1, 2).shifted(), Point.count, Point.y)
     """,
     "keywords": """
         @dataclass(frozen=True, slots=True, kw_only=True)
@@ -192,6 +193,17 @@ def test_an_import_for_annotations_is_removed_and_any_other_stays(tmp_path):
     source = "import a, b\nfrom c import D, E\ndef f(d: D, e: a.A) -> None: print(E)"
     (module,) = lowered_modules(sources_with(tmp_path, one=source), (DEVICE,))[2:]
     assert module.source.splitlines()[:2] == ["import b", "from c import E"]
+
+
+def test_only_the_methods_of_the_search_are_dropped(tmp_path):
+    source = "class A:\n def copy(self): return 1\n def key(self, number): return 2\n"
+    sources_with(tmp_path, one=f"import raftpi.raft\n{source}")
+    (tmp_path / "raftpi/raft").mkdir()
+    (tmp_path / "raftpi/raft/__init__.py").write_text(source)
+    lowered = {module.name: module.source for module in lowered_modules(tmp_path, (DEVICE,))}
+    assert "def copy" in lowered["firmware.device.one"]
+    assert "def copy" not in lowered["raftpi.raft"]
+    assert "def key" in lowered["raftpi.raft"]
 
 
 def test_a_traceback_names_the_line_of_the_source(micropython, tmp_path):
