@@ -8,16 +8,7 @@ from typing import NoReturn
 
 import machine
 
-# The chip has 8 KB of stack, and each nested import takes about one. So load from the bottom up.
-# isort: off
-import raftpi.raft.configuration
-import raftpi.raft.events
-import raftpi.raft.roles
-import raftpi.raft.replication
-import raftpi.raft.raft  # noqa: F401
-
-# isort: on
-from firmware.device import settings, watchdog
+from firmware.device import preload, settings, watchdog  # noqa: F401
 from firmware.device.clock import Clock
 from firmware.device.led import Led
 from firmware.device.log_file import ForeignLogError
@@ -28,8 +19,6 @@ _USUAL_WIRING = settings.Led(pins=[13, 14, 15], common_anode=False)
 _LED_STEP_MS = 40
 # Twice the socket's queue. A flood must leave time for the timers and the watchdog.
 _DATAGRAMS_PER_TURN = 8
-# Collecting early keeps the heap from breaking into small pieces.
-_COLLECT_AFTER_BYTES = 16_384
 # A fault that comes back at each start must neither wear the flash nor lock the owner out.
 _RESET_AFTER_MS = 10_000
 _REPEAT_MESSAGE_US = 5_000_000
@@ -66,7 +55,6 @@ def _start(led: Led) -> NoReturn:
 def _serve(own: settings.Settings, led: Led) -> NoReturn:
     timer = watchdog.start()
     gc.collect()
-    gc.threshold(_COLLECT_AFTER_BYTES)
     clock = Clock().now_us
     wifi = Wifi(own, clock)
     member = Member(own, own.members, wifi.send, clock, os.urandom, "/")
