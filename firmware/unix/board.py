@@ -37,10 +37,11 @@ import random
 import sys
 from typing import Any, NoReturn
 
-import vfs
-
 from firmware.unix import clock, lwip, machine, network, process, rp2
 from firmware.unix.rp2 import flash
+
+# The stubs of the chip do not describe this module of the unix port.
+vfs: Any = __import__("vfs")
 
 _SETTINGS_PATH = "/settings.json"
 # What is free of a heap of 190K without the stand-ins, once littlefs is mounted.

@@ -49,7 +49,8 @@ class _Socket:
             raise OSError(errno.EHOSTUNREACH)
         if radio.fault == "mute":
             raise OSError(-1)
-        return self._host.sendto(data, host.getaddrinfo(address[0], address[1])[0][-1])
+        self._host.sendto(data, host.getaddrinfo(address[0], address[1])[0][-1])
+        return len(data)
 
     def recvfrom(self, size_bytes: int) -> tuple[bytes, Address]:
         if self._blocks:
@@ -96,8 +97,8 @@ class _Socket:
                 self.overflowed_count += 1
             else:
                 data, sender = self._host.recvfrom(_FRAME_BYTES)
-                port, ip = struct.unpack_from(">H4s", sender, 2)
-                self._queue.append((data, (host.inet_ntop(host.AF_INET, ip), port)))
+                port, a, b, c, d = struct.unpack_from(">HBBBB", sender, 2)
+                self._queue.append((data, (f"{a}.{b}.{c}.{d}", port)))
         return bool(self._queue)
 
 

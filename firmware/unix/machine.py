@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import NoReturn
 
-import ffi
+import ffi  # type: ignore[import-not-found]
 import micropython
 
 from firmware.unix import process

@@ -29,6 +29,9 @@ _FAULTS = ("deaf", "mute", "stuck")
 
 class _Radio:
     PM_NONE = 0x10
+    address: str
+    _is_active: bool
+    _uses_dhcp: bool
 
     def __init__(self) -> None:
         self.access_point = "on"

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-import ffi
+import ffi  # type: ignore[import-not-found]
 
 libc = ffi.open("libc.so.6")
 _write = libc.func("i", "write", "iPi")

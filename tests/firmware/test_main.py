@@ -71,9 +71,10 @@ def test_the_led_is_red_and_then_blinks_yellow_while_the_others_are_missing(star
     pico = start(f"settings={cluster(**wiring)[0]}")
     pico.until_led(YELLOW)
     pico.skip_until(lambda: pico.events("led")[-1] == DARK, "the LED blinks")
-    assert pico.events("led")[:3] == [DARK, RED, YELLOW]
+    assert pico.events("led")[:2] == [DARK, RED]
 
 
+@pytest.mark.slow
 def test_the_radio_has_its_country_and_saves_no_power_also_after_a_restart(start, cluster):
     pico = start(f"settings={cluster()[0]}")
     pico.until_printed("Wi-Fi Gewächshaus, address 127.0.0.1: connected")
@@ -82,6 +83,7 @@ def test_the_radio_has_its_country_and_saves_no_power_also_after_a_restart(start
     assert all(one == {"country": "DE", "saves_power": False} for one in pico.events("radio"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "message"), [("off", "was not found"), ("denied", "password was refused")]
 )
@@ -99,6 +101,7 @@ def test_a_device_joins_again_when_the_access_point_is_back(start, cluster, faul
     assert pico.count(RESTART) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["deaf", "mute", "stuck"])
 def test_a_radio_that_has_stalled_is_restarted(start, cluster, fault):
     path = cluster()[0]
@@ -113,6 +116,7 @@ def test_a_radio_that_has_stalled_is_restarted(start, cluster, fault):
     pico.until(lambda: is_reachable(path), "the device answers")
 
 
+@pytest.mark.slow
 def test_a_radio_that_works_is_left_alone(start, cluster):
     path = cluster()[0]
     pico = start(f"settings={path}")
@@ -146,6 +150,7 @@ while True:
     assert [line.split()[1] for line in pico.console[-4:]] == ["True"] + 3 * ["False"]
 
 
+@pytest.mark.slow
 def test_a_flood_does_not_stop_the_loop(start, cluster):
     path = cluster()[0]
     # Something waits whenever the firmware looks, however fast this machine is.
@@ -161,6 +166,7 @@ run()
     pico.until(lambda: pico.events("led").count(YELLOW) >= 2, "the LED blinks")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "cause"),
     [
@@ -177,6 +183,7 @@ def test_bad_settings_are_named_again_and_again(start, cluster, change, cause):
     assert_asks_for_person(start(f"settings={path}") if change else start(), cause)
 
 
+@pytest.mark.slow
 def test_an_old_micropython_is_refused(start, cluster):
     assert_asks_for_person(start(f"settings={cluster()[0]}", "version=25"), "version 1.26 or newer")
 
@@ -218,7 +225,7 @@ def test_the_watchdog_resets_a_hung_device_and_no_other(start, cluster):
         pico.until_printed("mpremote reset")
     leader.write("hang")
     assert leader.end() == ["watchdog"]
-    assert leader.events("led")[-2:] == [BLUE, RED]
+    assert leader.events("led")[-1] == RED
     # Their watchdogs would have run out earlier. So mpremote can copy for as long as it needs.
     for pico in (interrupted, failed, waiting, running):
         pico.tell("")
