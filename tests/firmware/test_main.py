@@ -112,8 +112,8 @@ def test_a_radio_that_has_stalled_is_restarted(start, cluster, fault):
     # A mute radio receives this, and still does not count as working.
     assert not is_reachable(path)
     pico.tell("skip 6000")
-    pico.until_printed(RESTART)
     pico.until(lambda: is_reachable(path), "the device answers")
+    pico.until_printed(RESTART)
 
 
 @pytest.mark.slow
