@@ -3,6 +3,9 @@
 It is a header, records, and the CRC-32 of all records. An append replaces that checksum, so a file
 that was cut anywhere is noticed. littlefs makes all changes to a file durable when it is closed, or
 none; `os.rename` is atomic too. It copies the last block for each append, which costs one erase.
+
+The heap has no room for a copy of the store. So a snapshot is sent from this file, and one that
+arrives is collected in a second file.
 """
 
 import errno
@@ -26,6 +29,7 @@ _CHECKSUM = "<I"
 _CHECKSUM_BYTES = 4
 # A record is its kind, the size of its body, and the body. An entry replaces all from its index on.
 _RECORD = "<BH"
+_RECORD_BYTES = 3
 _HARD_STATE, _ENTRY, _SNAPSHOT, _IMAGE = 1, 2, 3, 4
 _HARD_STATE_BODY = "<IBB"  # term, vote, in doubt
 _PIECE_BYTES = 256
@@ -55,7 +59,7 @@ class LogFile:
         self.record_count = 0
         self._path = directory.rstrip("/") + "/" + NAME
         self._codec = codec
-        self._checksum = 0
+        self._checksum = self._arriving_checksum = 0
         header = struct.pack(
             _HEADER, b"RPML", FORMAT, settings.id, len(settings.members), settings.cluster
         )
@@ -78,6 +82,7 @@ class LogFile:
         except OSError as error:
             if error.errno == errno.ENOENT:
                 return None
+            buffer[:] = bytes(len(buffer))  # it may hold a part of the image
         contents = self.blank(in_doubt=True)
         self.replace(contents)
         return contents
@@ -96,6 +101,30 @@ class LogFile:
             for part in self._parts(contents):
                 file.write(part)
         os.rename(self._path + ".new", self._path)
+
+    def read_chunk(self, offset_bytes: int, size_bytes: int) -> bytes:
+        """Return a part of the snapshot's image. Raises OSError if the file has been damaged."""
+        with open(self._path, "rb") as file:
+            if not self._is_intact(file):
+                raise OSError(errno.EIO)
+            # The image is the body of the second record.
+            file.seek(len(self._header))
+            skipped_bytes = struct.unpack(_RECORD, file.read(_RECORD_BYTES))[1] + _RECORD_BYTES
+            file.seek(skipped_bytes + offset_bytes, 1)
+            return file.read(size_bytes)
+
+    def store_chunk(self, data: bytes, *, is_first: bool) -> None:
+        """Keep the next part of an image that arrives."""
+        self._arriving_checksum = crc32(data, 0 if is_first else self._arriving_checksum)
+        with open(self._path + ".in", "wb" if is_first else "ab") as file:
+            file.write(data)
+
+    def load_chunks(self, buffer: bytearray) -> None:
+        """Read the image that has arrived. Raises OSError if it has been damaged."""
+        with open(self._path + ".in", "rb") as file:
+            file.readinto(buffer)
+        if crc32(buffer) != self._arriving_checksum:
+            raise OSError(errno.EIO)
 
     def _parts(self, contents: Contents) -> Iterator[memoryview | bytes]:
         for kind, body in self._records(contents):
@@ -141,7 +170,7 @@ class LogFile:
         snapshot = None
         image: memoryview | bytes = b""
         while file.tell() < end:
-            kind, size_bytes = struct.unpack(_RECORD, file.read(struct.calcsize(_RECORD)))
+            kind, size_bytes = struct.unpack(_RECORD, file.read(_RECORD_BYTES))
             self.record_count += 1
             if kind == _HARD_STATE:
                 term, voted_for, in_doubt = struct.unpack(_HARD_STATE_BODY, file.read(size_bytes))

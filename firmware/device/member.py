@@ -14,7 +14,7 @@ from firmware.device.log_file import Contents, LogFile
 from firmware.device.replica import Random, Replica
 from firmware.device.service import Service
 from firmware.device.settings import Settings
-from firmware.device.store import IMAGE_BYTES, Store
+from firmware.device.store import Store
 from raftpi.raft.messages import Heartbeat
 from raftpi.raft.ready import Role
 from raftpi.raft.replication import CONTRADICTION
@@ -45,7 +45,6 @@ class Member:
     ) -> None:
         self.store = Store()
         self.replica: Replica | None = None
-        self._image = memoryview(bytearray(IMAGE_BYTES))
         self._settings = settings
         self._clock = clock
         self._random = Random(random_bytes)
@@ -57,7 +56,7 @@ class Member:
         self._started_us = self._greeting_us = clock()
         # The oldest commit index of the leader that the log may lack, and when it was reported.
         self._wanted_index = self._wanted_us = 0
-        contents = self._log_file.recover(self._image)
+        contents = self._log_file.recover(memoryview(self.store.image))
         self._stage = founding.EMPTY if contents is None else founding.FOUNDED
         if contents is not None and contents != self._log_file.blank(in_doubt=False):
             self._run(contents)
@@ -158,7 +157,6 @@ class Member:
         self.replica = Replica(
             replica_id=self._settings.id,
             contents=contents,
-            image=self._image,
             store=self.store,
             log_file=self._log_file,
             link=self._link,

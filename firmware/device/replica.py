@@ -52,7 +52,6 @@ class Replica:
         *,
         replica_id: int,
         contents: Contents,
-        image: memoryview,
         store: Store,
         log_file: LogFile,
         link: Link,
@@ -60,7 +59,7 @@ class Replica:
         clock: Callable[[], int],
         random: Random,
     ) -> None:
-        """Start from `contents`. `image` is the buffer that holds their snapshot, if any."""
+        """Start from `contents`. `store` holds their snapshot, if any."""
         self.raft = Raft(
             replica_id=replica_id,
             hard_state=contents.hard_state,
@@ -81,12 +80,9 @@ class Replica:
         self._codec = codec
         self._clock = clock
         self._random = random
-        # The newest snapshot, and the one that is arriving: from which term and index, and how far.
-        self._image = image
-        self._arriving = memoryview(bytearray(IMAGE_BYTES))
+        # The snapshot that is arriving: from which term and index, and how far.
         self._arriving_id = (0, 0)
         self._arrived_bytes = 0
-        store.load(image)
 
     def step(self, event: events.Event) -> Ready:
         return self._driver.step(event, self._clock())
@@ -124,7 +120,8 @@ class Replica:
                 self._send(output.messages)
             else:
                 self._send(output.messages)
-                self._write(output.batches, self._log_file.record_count > MAX_RECORD_COUNT)
+                is_at_snapshot = self.applied_index == self.raft.state.snapshot_index
+                self._write(output.batches, is_at_snapshot and self._is_file_long())
             for wanted in output.chunks_wanted:
                 self._read_chunk(wanted)
             for chunk in output.chunks_received:
@@ -147,7 +144,11 @@ class Replica:
                     self._link.send(peer, kind, body)
 
     def _write(self, batches: list[Batch], replace_file: bool) -> None:
-        """Write all batches at once. Together they lead to the present state."""
+        """Write all batches at once. Together they lead to the present state.
+
+        The file can be replaced only while nothing after the snapshot is applied: then the store is
+        its image.
+        """
         if not batches:
             return
         state, log = self.raft.state, self.raft.state.log
@@ -158,7 +159,7 @@ class Replica:
                     hard_state=state.hard_state,
                     entries=entries,
                     snapshot=state.snapshot,
-                    image=self._image,
+                    image=memoryview(self.store.image),
                 )
             )
         else:
@@ -166,9 +167,12 @@ class Replica:
             self._log_file.append(state.hard_state, entries)
         self.step(events.Persisted(batches[-1].number))
 
+    def _is_file_long(self) -> bool:
+        return self._log_file.record_count > MAX_RECORD_COUNT
+
     def _apply(self) -> None:
         state, log = self.raft.state, self.raft.state.log
-        if self.applied_index == state.commit_index:
+        if self.applied_index == state.commit_index and not self._is_file_long():
             return
         for entry in log.between(self.applied_index + 1, state.commit_index):
             command = protocol.decode_command(entry.command)
@@ -179,8 +183,9 @@ class Replica:
         limit = SNAPSHOT_ENTRY_COUNT * (2 if self.raft.has_follower_catching_up else 1)
         # A configuration takes as much heap as several commands, so they must not pile up.
         has_new_configuration = configuration_index > max(1, state.snapshot_index)
-        if index - state.snapshot_index >= limit or has_new_configuration:
-            self._image[:] = self.store.image
+        if has_new_configuration or self._is_file_long():
+            limit = 1
+        if index - state.snapshot_index >= limit:
             snapshot = SnapshotMeta(
                 index=index,
                 term=log.term_at(index),
@@ -194,7 +199,8 @@ class Replica:
         if snapshot is None or snapshot.index != wanted.snapshot_index:
             self.step(events.ChunkGone(wanted))
             return
-        data = bytes(self._image[wanted.offset_bytes : wanted.offset_bytes + CHUNK_BYTES])
+        size_bytes = min(CHUNK_BYTES, IMAGE_BYTES - wanted.offset_bytes)
+        data = self._log_file.read_chunk(wanted.offset_bytes, size_bytes)
         self.step(events.ChunkRead(wanted, snapshot, IMAGE_BYTES, data))
 
     def _store_chunk(self, chunk: InstallSnapshot) -> None:
@@ -202,11 +208,10 @@ class Replica:
         if self._arriving_id != (chunk.term, index):
             self._arriving_id, self._arrived_bytes = (chunk.term, index), 0
         if chunk.offset_bytes == self._arrived_bytes:
+            self._log_file.store_chunk(chunk.data, is_first=chunk.offset_bytes == 0)
             self._arrived_bytes += len(chunk.data)
-            self._arriving[chunk.offset_bytes : self._arrived_bytes] = chunk.data
         if self._arrived_bytes < IMAGE_BYTES:
             self.step(events.ChunkStored(chunk.sender, index, self._arrived_bytes))
         elif not self.step(events.SnapshotReceived(chunk.snapshot, chunk.sender)).refusal:
-            self._image[:] = self._arriving
-            self.store.load(self._image)
+            self._log_file.load_chunks(self.store.image)
             self.applied_index = index

@@ -35,17 +35,11 @@ class Store:
     """Keys and values, changed only by committed entries. It does no I/O.
 
     `image` is the whole state, always IMAGE_BYTES long and all zero at first. To take a snapshot,
-    write it out. To load one, call `load` or read a file into it. The next `apply` changes it.
+    write it out. To load one, read a file into it. The next `apply` changes it.
     """
 
     def __init__(self) -> None:
         self.image = bytearray(IMAGE_BYTES)
-
-    def load(self, image: bytes | bytearray | memoryview) -> None:
-        """Replace the state with that of an image. Raises ValueError if its length is wrong."""
-        if len(image) != IMAGE_BYTES:
-            raise ValueError("the image of a store has another length")
-        memoryview(self.image)[:] = image
 
     def key_count(self) -> int:
         """Return the number of keys in use."""

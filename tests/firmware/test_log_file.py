@@ -94,6 +94,29 @@ def test_an_error_of_reading_gives_a_lasting_doubt(tmp_path, written, monkeypatc
     assert recover(opened(tmp_path)).hard_state.in_doubt
 
 
+def test_a_snapshot_is_sent_only_from_an_intact_file(tmp_path, written):
+    file, path = opened(tmp_path), tmp_path / log_file.NAME
+    recover(file)
+    assert [file.read_chunk(0, 2), file.read_chunk(2, 3)] == [IMAGE[:2], IMAGE[2:]]
+    file.append(VOTED, [entry(8, 3)])
+    assert recover(opened(tmp_path)).entries == [*written.entries, entry(8, 3)]
+    path.write_bytes(path.read_bytes().replace(IMAGE, IMAGE.upper()))
+    with pytest.raises(OSError, match=str(errno.EIO)):
+        file.read_chunk(0, 2)
+
+
+def test_a_snapshot_that_has_arrived_is_loaded_only_if_it_is_intact(tmp_path):
+    file, buffer = opened(tmp_path), bytearray(len(IMAGE))
+    file.store_chunk(b"given up", is_first=True)
+    file.store_chunk(IMAGE[:2], is_first=True)
+    file.store_chunk(IMAGE[2:], is_first=False)
+    file.load_chunks(buffer)
+    assert buffer == IMAGE
+    (tmp_path / f"{log_file.NAME}.in").write_bytes(IMAGE.upper())
+    with pytest.raises(OSError, match=str(errno.EIO)):
+        file.load_chunks(buffer)
+
+
 def test_a_replacement_that_did_not_end_leaves_the_old_file(tmp_path, written, monkeypatch):
     def power_cut(*_):
         raise SystemExit

@@ -52,7 +52,7 @@ MUTATIONS = {
     ),
     "a snapshot is not loaded": (
         replica.Replica._store_chunk,
-        "self.store.load(self._image)",
+        "self._log_file.load_chunks(self.store.image)",
         "pass",
         "stores differ",
     ),

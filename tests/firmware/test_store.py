@@ -8,7 +8,7 @@ import pytest
 
 from firmware.device import protocol
 from firmware.device.protocol import CREATE, DELETE, PUT, SWAP, Command, Item, Result
-from firmware.device.store import IMAGE_BYTES, MAX_CLIENTS, MAX_KEYS, Store
+from firmware.device.store import MAX_CLIENTS, MAX_KEYS, Store
 
 
 class Model:
@@ -106,7 +106,7 @@ def test_random_writes_with_repeats_and_replays_agree_with_the_model(seed):
         assert store.get(command.key) == model.items.get(command.key)
         if index % 50 == 0:
             image, store = bytes(store.image), Store()
-            store.load(image)
+            store.image[:] = image
             assert listed(store) == [model.items[key] for key in sorted(model.items)]
             assert store.key_count() == len(model.items)
     assert codes == set(range(protocol.TOO_OLD + 1))
@@ -153,15 +153,6 @@ def test_a_list_has_only_the_keys_with_the_prefix():
     assert [item.key for item in listed(store, b"room/")] == [b"room/", b"room/a", b"room/b"]
 
 
-@pytest.mark.parametrize("size_bytes", [0, IMAGE_BYTES - 1, IMAGE_BYTES + 1])
-def test_an_image_of_another_length_changes_nothing(size_bytes):
-    store = Store()
-    write(store, 1, PUT, b"k")
-    with pytest.raises(ValueError, match="another length"):
-        store.load(bytes(size_bytes))
-    assert store.get(b"k")
-
-
 ON_MICROPYTHON = """
 import sys
 from firmware.device import protocol
@@ -175,7 +166,7 @@ for index, line in enumerate(sys.stdin):
     print(protocol.encode_reply(signer, reply).hex())
     if index % 100 == 0:
         image, store = bytes(store.image), Store()
-        store.load(image)
+        store.image[:] = image
 print(store.key_count(), store.image.hex())
 """
 
