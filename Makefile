@@ -82,7 +82,8 @@ lint: test-environment ## Check style, format, layers and types
 	    || { echo 'Some files are not formatted. Run: make format' >&2; exit 1; }
 	@found=$$($(VENV)/bin/lint-imports --no-logo) || { echo "$$found" >&2; exit 1; }
 	@$(run) mypy --no-error-summary raftpi firmware/*.py firmware/build
-	@$(micropython_types) rp2-rpi_pico_w firmware/device firmware/http_client $(wildcard examples/sensor)
+	@$(micropython_types) rp2-rpi_pico_w firmware/device firmware/http_client
+	@$(micropython_types) rp2-rpi_pico_w examples/sensor
 	@$(micropython_types) esp32 firmware/http_client
 
 format: test-environment ## Format all files
