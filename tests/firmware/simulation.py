@@ -146,6 +146,8 @@ class Device:
     def _note_write(self, arguments, result):
         self.now_us += ERASE_US
         self.write_count += 1
+        if self.state and not self.state.doubt_id:
+            self.has_lost_memory = False  # the power may be cut before the next check
 
 
 class World:
