@@ -85,6 +85,7 @@ lint: test-environment ## Check style, format, layers and types
 	@$(micropython_types) rp2-rpi_pico_w firmware/device firmware/http_client
 	@$(micropython_types) rp2-rpi_pico_w examples/sensor
 	@$(micropython_types) esp32 firmware/http_client
+	@$(micropython_types) unix firmware/unix
 
 format: test-environment ## Format all files
 	@$(run) ruff check --fix --quiet . || true

@@ -3,7 +3,7 @@
 #
 #   scripts/micropython_types.sh VENV BOARD PATH...
 #
-# BOARD is rp2-rpi_pico_w or esp32. Its stubs are installed in build/stubs the first time: in VENV
+# BOARD is rp2-rpi_pico_w, esp32 or unix. Its stubs are installed in build/stubs once: in VENV
 # they would hide modules of CPython.
 set -eu
 

@@ -15,7 +15,7 @@ MAX_MEMBERS = 7
 SECRET_BYTES = 32
 CLUSTER_ID_BYTES = 8
 # A Pico W needs GPIO 23, 24, 25 and 29 for its radio.
-_PINS = list(range(23)) + [26, 27, 28]  # noqa: RUF005
+_PINS = list(range(23)) + [26, 27, 28]
 
 
 class SettingsError(Exception):
@@ -59,16 +59,16 @@ def load(path: str) -> Settings:
     try:
         return parse(read_document(path))
     except SettingsError as error:
-        raise SettingsError(f"{path}: {error}")  # noqa: B904 (MicroPython has no chaining)
+        raise SettingsError(f"{path}: {error}")
 
 
 def read_document(path: str) -> Any:
     """Return the JSON in a file of this format. Raises SettingsError."""
     try:
-        with open(path, "rb") as file:  # noqa: PTH123 (MicroPython has no pathlib)
+        with open(path, "rb") as file:
             data = file.read()
     except OSError:
-        raise SettingsError("the file is missing or cannot be read")  # noqa: B904
+        raise SettingsError("the file is missing or cannot be read")
     if data.startswith(b"\xef\xbb\xbf"):
         data = data[3:]
     _require(data[:2] not in (b"\xff\xfe", b"\xfe\xff"), "the file is UTF-16; save it as UTF-8")
@@ -76,7 +76,7 @@ def read_document(path: str) -> Any:
     try:
         document = json.loads(data.decode())
     except ValueError:
-        raise SettingsError("the file is cut short, or is not JSON in UTF-8")  # noqa: B904
+        raise SettingsError("the file is cut short, or is not JSON in UTF-8")
     _require(_field(document, "format", int) == FORMAT, "the file is for another version")
     return document
 
@@ -130,7 +130,7 @@ def parse_timing(document: Any) -> Timing:
             heartbeat_us=times_us[0], election_min_us=times_us[1], election_max_us=times_us[2]
         )
     except ValueError as error:
-        raise SettingsError(f"timing_ms: {error}")  # noqa: B904
+        raise SettingsError(f"timing_ms: {error}")
 
 
 def _parse_wifi(document: Any) -> Wifi:

@@ -107,7 +107,7 @@ def _parse_options(arguments: list[str]) -> dict[str, str]:
 
 def _read(path: str) -> bytes:
     try:
-        with open(path, "rb") as file:  # noqa: PTH123
+        with open(path, "rb") as file:
             return file.read()
     except OSError as error:
         process.refuse(f"cannot read {path}: {error}")
@@ -126,13 +126,13 @@ def _mount(folder: str, settings: bytes | None) -> None:
     vfs.mount(library, "/lib")
     sys.path[:] = ["/lib"]
     if settings is not None:
-        with open(_SETTINGS_PATH, "wb") as file:  # noqa: PTH123
+        with open(_SETTINGS_PATH, "wb") as file:
             file.write(settings)
 
 
 def _wire_led() -> None:
     try:
-        with open(_SETTINGS_PATH) as file:  # noqa: PTH123
+        with open(_SETTINGS_PATH) as file:
             led = json.load(file)["led"]
         machine.led.pins, machine.led.common_anode = led["pins"], led["common_anode"]
     except (OSError, ValueError, KeyError, TypeError):

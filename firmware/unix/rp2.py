@@ -24,10 +24,10 @@ class _Flash:
 
     def attach(self, path: str) -> None:
         """Keep the blocks in this file, which is made if it is missing."""
-        with open(path, "ab") as file:  # noqa: PTH123
+        with open(path, "ab") as file:
             for _ in range(file.seek(0, 2), _BLOCK_COUNT * _BLOCK_BYTES, PAGE_BYTES):
                 file.write(_ERASED_PAGE)
-        self._file = open(path, "r+b")  # noqa: PTH123, SIM115
+        self._file = open(path, "r+b")  # noqa: SIM115
 
     def readblocks(self, block: int, data: bytearray, offset: int) -> None:
         self._file.seek(block * _BLOCK_BYTES + offset)
