@@ -25,6 +25,7 @@ NAMES = (
     "docs/SECURITY.md",
     "docs/COORDINATION.md",
     "docs/CONTAINERS.md",
+    "docs/MICROCONTROLLERS.md",
 )
 PAGES = {name: (ROOT / name).read_text(encoding="utf-8") for name in NAMES}
 TEXT = "\n".join(PAGES.values())
