@@ -26,6 +26,7 @@ BLOCKS = {
     f"{page}:{number}": block
     for page in PAGES
     for number, block in enumerate(blocks(page, "python"), start=1)
+    if "raftpi_http" not in block  # tests/firmware runs it on MicroPython
 }
 PROGRAMS = {
     path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")

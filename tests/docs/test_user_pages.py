@@ -133,7 +133,7 @@ def test_every_playbook_exists() -> None:
 
 def test_every_variable_of_the_inventory_exists() -> None:
     defaults = (ROOT / "ansible/roles/raftpi/defaults/main.yml").read_text(encoding="utf-8")
-    named = set(re.findall(r"\braftpi_\w+", TEXT))
+    named = set(re.findall(r"\braftpi_\w+", TEXT)) - {"raftpi_http"}  # a module
     assert "raftpi_lamp_settings" in named
     assert {name for name in named if not re.search(rf"\b{name}\b", defaults)} == set()
 

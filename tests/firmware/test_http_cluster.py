@@ -1,5 +1,6 @@
 """The HTTP client on MicroPython, against real daemons and gateways with tokens."""
 
+import re
 import subprocess
 import sys
 
@@ -7,6 +8,7 @@ import pytest
 
 from raftpi.client import Client
 from tests.cluster.waiting import wait_until
+from tests.docs.blocks import blocks
 from tests.firmware.http_rig import PROMPT, Device, cluster_with_gateways, running
 
 pytestmark = pytest.mark.slow
@@ -40,6 +42,18 @@ def begin_waiting(device):
     file_count = device.file_count()
     device.begin("shown(watch.wait())")
     wait_until(lambda: device.file_count() > file_count, "the device has connected")
+
+
+def test_the_example_of_the_manual(micropython, gateways, store):
+    (code,) = blocks("docs/MICROCONTROLLERS.md", "python")
+    code = re.sub(r'"192[^"]*"', repr(",".join(gateways.urls)), code)
+    code = code.replace("the-printed-token", gateways.sensor_token)
+    store.delete("set-points/attic")
+    with running(micropython, "-c", code) as process:
+        assert process.stdout.readline() == "the set-point is None\n"
+        assert store.get("sensors/attic/temperature").text == "21.5"
+        store.put("set-points/attic", "19")
+        assert process.stdout.readline() == "the set-point is 19\n"
 
 
 def test_keys_and_values_arrive_unchanged(device, gateways, store):
