@@ -26,8 +26,11 @@ BLOCKS = {
     f"{page}:{number}": block
     for page in PAGES
     for number, block in enumerate(blocks(page, "python"), start=1)
-    if "raftpi_http" not in block  # tests/firmware runs it on MicroPython
 }
+# tests/firmware runs the block that imports raftpi_http, on MicroPython.
+RUN_HERE = [
+    name for name, code in BLOCKS.items() if code != RUN_BY_PYTEST and "raftpi_http" not in code
+]
 PROGRAMS = {
     path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")
     for path in sorted((ROOT / "examples").glob("*/*"))
@@ -88,7 +91,7 @@ def run_until_all_lines_have_run(code, client):
     assert not missing
 
 
-@pytest.mark.parametrize("name", [name for name in BLOCKS if BLOCKS[name] != RUN_BY_PYTEST])
+@pytest.mark.parametrize("name", RUN_HERE)
 def test_the_block_runs(name, nodes, capsys) -> None:
     code = BLOCKS[name]
     nodes.reset()
