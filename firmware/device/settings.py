@@ -16,6 +16,7 @@ SECRET_BYTES = 32
 CLUSTER_ID_BYTES = 8
 # A Pico W needs GPIO 23, 24, 25 and 29 for its radio.
 _PINS = list(range(23)) + [26, 27, 28]
+_PWM_CHANNEL_COUNT = 16
 
 
 class SettingsError(Exception):
@@ -155,6 +156,10 @@ def _parse_led(document: Any) -> Led:
     _require(
         len(set(pins)) == 3 and all(pin in _PINS for pin in pins),
         "the pins must be three different GPIO numbers of a Pico W: 0 to 22, or 26 to 28",
+    )
+    _require(
+        len({pin % _PWM_CHANNEL_COUNT for pin in pins}) == 3,
+        "two pins that are 16 apart share a PWM channel; choose another one",
     )
     return Led(pins=pins, common_anode=_field(document, "common_anode", bool))
 

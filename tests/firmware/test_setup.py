@@ -75,6 +75,7 @@ def test_a_new_cluster_has_its_own_keys_in_private_files(directory, tmp_path):
         ({"country": "UK"}, "GB"),
         ({"pins": [13, 14]}, "three whole numbers"),
         *[({"pins": [13, 14, pin]}, "GPIO numbers") for pin in (-1, 14, 23, 24, 25, 29, 30)],
+        *[({"pins": pins}, "16 apart") for pins in ([0, 1, 16], [28, 12, 13])],
     ],
 )
 def test_what_a_device_cannot_use_is_refused_before_anything_is_written(tmp_path, change, cause):
