@@ -22,6 +22,8 @@ _DATAGRAMS_PER_TURN = 8
 # A fault that comes back at each start must neither wear the flash nor lock the owner out.
 _RESET_AFTER_MS = 10_000
 _REPEAT_MESSAGE_US = 5_000_000
+# MicroPython's module `errno` lacks this name (py/mperrno.h).
+_ENOSPC = 28
 
 
 def run() -> None:
@@ -49,6 +51,8 @@ def _start(led: Led) -> NoReturn:
     except ForeignLogError as error:
         _ask_for_person(led, str(error))
     except Exception as error:  # noqa: BLE001
+        if isinstance(error, OSError) and error.errno == _ENOSPC:
+            _ask_for_person(led, "the flash is full; delete files of your own, but not raft.log")
         _reset_after(led, error)
 
 

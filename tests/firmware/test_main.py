@@ -200,6 +200,32 @@ def test_the_log_of_another_cluster_stops_the_device_and_stays(start, cluster):
         pico.close()
 
 
+@pytest.mark.slow
+def test_a_full_flash_is_named_and_causes_no_reset(start, cluster):
+    paths = cluster()
+    program = """
+from firmware.device.main import run
+# littlefs keeps a small log file in its directory, so the member fails only after some puts.
+for size_bytes in (65536, 2048):
+    try:
+        for number in range(100):
+            with open(f"/own-{size_bytes}-{number}", "wb") as file:
+                for _ in range(size_bytes // 2048):
+                    file.write(bytes(2048))
+    except OSError:
+        pass
+run()
+"""
+    full = start(f"settings={paths[0]}", program=program)
+    for path in paths[1:]:
+        start(f"settings={path}", image=path.parent.name)
+    with Client(paths[0].parents[1], timeout_s=60) as client:
+        for _ in range(10):
+            client.put("key", bytes(protocol.MAX_VALUE_BYTES))
+    full.skip_until(lambda: full.count("the flash is full") >= 4, "the cause is repeated")
+    assert full.events("reset") == []
+
+
 def test_an_exception_is_printed_and_resets_the_device_after_a_pause(start, cluster):
     pico = start(f"settings={cluster()[0]}")
     pico.until_led(YELLOW)
