@@ -81,6 +81,7 @@ class Client:
         self._nonces = dict.fromkeys(self._ids, bytes(protocol.NONCE_BYTES))
         self._leader = 1
         self._id = os.urandom(protocol.ID_BYTES)
+        self._process_id = os.getpid()
         self._sequence = 0
         # A committed index, and the time until which it is recent enough for `after`.
         self._index = 0
@@ -242,6 +243,9 @@ class Client:
     def _deadline_us(self, timeout_s: float | None = None) -> int:
         if self._socket.fileno() < 0:
             raise UsageError("the client is closed")
+        if self._process_id != os.getpid():
+            # With the same id and sequence, the store would take two writes for one.
+            raise UsageError("this client is the parent's: make a new client after a fork")
         return now_us() + round(1_000_000 * (self.timeout_s if timeout_s is None else timeout_s))
 
     def _resend_at_us(self, deadline_us: int) -> int:

@@ -1,6 +1,8 @@
 """The client of a computer against real members, with datagrams that are lost, late or doubled."""
 
 import random
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
@@ -12,6 +14,7 @@ from firmware.device.protocol import Item
 from firmware.device.store import MAX_CLIENTS, MAX_KEYS
 from raftpi.errors import Refused, Timeout, Unavailable, UsageError
 from raftpi.system.clock import now_us
+from tests.firmware.http_rig import ROOT
 from tests.firmware.served_members import IDS, TIMING, served_members
 
 LONG_S = 60
@@ -193,3 +196,20 @@ def test_a_client_with_another_key_gets_no_answer(members):
             client.put("k", "v")
         assert client.status(SHORT_S) == [None] * 3
     assert raised.value.missing == "connection"
+
+
+def test_a_forked_process_cannot_take_the_name_of_its_parents_next_write(members, client):
+    program = """
+import os, sys
+from firmware.client import Client
+client = Client(sys.argv[1], timeout_s=60)
+if os.fork():
+    os.wait()
+    client.put("parent", "1")
+else:
+    client.put("child", "1")
+"""
+    command = [sys.executable, "-c", program, members.directory]
+    run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
+    assert [item.key for item in client.items()] == [b"parent"]
+    assert "make a new client after a fork" in run.stderr
