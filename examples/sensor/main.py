@@ -1,7 +1,9 @@
 """A thermostat for a Pico W or an ESP32: it publishes a temperature and follows a set-point.
 
-The heater is off whenever the cluster, the sensor or the set-point is missing. Make the token on
-a board, fill in the settings below, and copy both files to the device:
+The heater is off whenever the cluster, the sensor or the set-point is missing. But if the chip
+hangs, the heater stays as it is, so it needs a temperature limiter of its own.
+
+Make the token on a board, fill in the settings below, and copy both files to the device:
 
     sudo raftpi web-token attic --write sensors/attic/ --read set-points/
     mpremote cp firmware/http_client/raftpi_http.py examples/sensor/main.py :
