@@ -212,7 +212,7 @@ class KeyWatch:
             path = f"{_path(self._key)}?after={self._after}&wait={wait_s}"
             reply = self._client._call("GET", path, wait_s=wait_s)
             if reply.status == 304:
-                # A restore gives a key an older revision, which is no change for a gateway.
+                # Gateways of earlier releases miss that a restore has set the key back.
                 entry = self._client.get(self._key)
                 if (entry.revision if entry else 0) != self._known:
                     self._after = 0

@@ -209,9 +209,10 @@ class SharedWatches:
     ) -> tuple[KeyChange | LockState | None, int]:
         """Wait for a change of one key or lock, and return it as it is then, and a revision.
 
-        After 0, or a revision that the cluster has not reached, return it at once. A missing one
-        has the value None or the token 0. If there is no change in `wait_s`, return None. The next
-        call can continue after the revision. Raises Unavailable if the cluster has no majority.
+        After 0, or a revision that is not in the cluster's history, return it at once, unless it
+        has just that revision. A missing one has the value None or the token 0. If there is no
+        change in `wait_s`, return None. The next call can continue after the revision. Raises
+        Unavailable if the cluster has no majority.
         """
         after = wanted.after
         try:
@@ -221,9 +222,9 @@ class SharedWatches:
                     if changes.is_stale:
                         raise Unavailable("the cluster has no majority, so its state is not known")
                     found = [one for event in changes.events for one in _items(event, wanted)]
-                    # A revision of another cluster says nothing about what the client knows.
-                    is_foreign = any(event.revision < after for event in changes.events)
-                    if found and (is_foreign or found[-1].revision > after):
+                    # Only a reset has lower revisions. They do not show that the client knows the
+                    # value: a restore may have brought it back.
+                    if found and found[-1].revision != after:
                         return found[-1], changes.revision
                     wanted = replace(wanted, after=changes.revision)
         except TimeoutError:

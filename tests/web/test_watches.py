@@ -142,6 +142,18 @@ def test_a_key_that_did_not_change_is_not_returned_after_a_reset(cluster: FakeCl
     run(cluster, scenario)
 
 
+def test_a_long_poll_returns_a_key_that_a_restore_has_set_back(cluster, http):
+    """A restored cluster has the keys with their old revisions, a higher one, and no history."""
+    cluster.client.write(Put(key=b"mode", value=b"old"))
+    forget_history(cluster.client)
+    # Before the restore, the client has seen other values at revision 12.
+    answer = http.get("/v1/kv/mode?after=12&wait=1s")
+    assert (answer.status_code, answer.content) == (200, b"old")
+    assert answer.headers["etag"] == '"11"'
+    assert answer.headers["raftpi-revision"] == str(cluster.client.index)
+    assert http.get("/v1/kv/added?after=12&wait=1s").status_code == 404
+
+
 def test_a_long_poll_after_a_revision_of_another_cluster_is_answered_at_once(cluster, http):
     cluster.client.write(Put(key=b"mode", value=b"eco"))
     for path, status in (("kv/mode", 200), ("kv/absent", 404), ("locks/door", 200)):
