@@ -14,7 +14,7 @@ from raftpi.raft.log import SnapshotMeta
 from raftpi.raft.messages import InstallSnapshot, Message, RequestPreVote, RequestVote
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Batch, ChunkWanted, Ready
-from raftpi.raft.state import Limits, ProgressState
+from raftpi.raft.state import Limits
 
 # The sizes keep datagrams within MAX_DATAGRAM_BYTES. A socket holds four datagrams, so three
 # AppendEntries and a heartbeat can wait there while the follower erases flash.
@@ -88,21 +88,10 @@ class Replica:
         return self._driver.step(event, self._clock())
 
     def receive(self, message: Message) -> None:
-        state = self.raft.state
         # Refusals of members in doubt could fill the candidate's socket before the votes arrive.
-        if state.doubt_id != 0 and isinstance(message, (RequestPreVote, RequestVote)):
+        if self.raft.state.doubt_id != 0 and isinstance(message, (RequestPreVote, RequestVote)):
             return
         self.step(message)
-        # `Raft` sends a probe only with a new entry. If an earlier leader has cleared a follower's
-        # doubt, none comes, and the follower would not learn of that before the next write.
-        progress = state.leadership.progress.get(message.sender)
-        if (
-            progress is not None
-            and progress.state is ProgressState.PROBE
-            and not progress.probe_sent
-            and progress.match_index < state.log.last_index
-        ):
-            self.step(events.MessageDropped(message.sender))
 
     def next_deadline_us(self) -> int | None:
         return self._clock() if self._driver.has_output else self.raft.next_deadline_us()

@@ -160,6 +160,12 @@ def counts(state: ReplicaState, peer: int) -> bool:
     return _clears(committed, peer, doubt_id) and _clears(state.cluster, peer, doubt_id)
 
 
+def has_cleared_doubt(state: ReplicaState, peer: int) -> bool:
+    """Return whether this follower has named a doubt that the latest configuration clears."""
+    doubt_id = state.leadership.progress[peer].doubt_id
+    return doubt_id != 0 and _clears(state.cluster, peer, doubt_id)
+
+
 def _clears(configuration: Configuration, peer: int, doubt_id: int) -> bool:
     member = configuration.member(peer)
     return member is not None and member.cleared_doubt_id == doubt_id

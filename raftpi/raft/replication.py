@@ -110,8 +110,14 @@ def check_for_lost_appends(state: ReplicaState, peer: int) -> None:
     slow.
     """
     progress = state.leadership.progress.get(peer)
-    if progress is None or (progress.state is ProgressState.PROBE and not progress.probe_sent):
+    if progress is None:
         return
+    if progress.state is ProgressState.PROBE and not progress.probe_sent:
+        # `send_appends` sends the probe with the next entry. After a doubt, that is the entry that
+        # clears it. But an earlier leader may have appended that one, and then none follows.
+        has_entry = progress.next_index <= state.log.last_index
+        if has_entry or not health.has_cleared_doubt(state, peer):
+            return
     if progress.state is ProgressState.SNAPSHOT:
         snapshots.resend_lost_chunk(progress)
         return

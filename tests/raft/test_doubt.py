@@ -449,6 +449,35 @@ def test_a_doubt_is_cleared_only_once() -> None:
     assert replica.state.log.last_index == 3
 
 
+@pytest.mark.parametrize("has_clearing", [False, True])
+def test_a_doubt_that_an_earlier_leader_has_cleared_ends_without_a_write(
+    has_clearing: bool,
+) -> None:
+    follower, leader = doubtful(5), Replica(5, replica_id=OTHER)
+    append = clearing(follower.state.doubt_id, term=2, index=2, count=5)
+    leader.do(replace(append, receiver=OTHER))
+    leader.sync()
+    if has_clearing:
+        follower.do(replace(append, commit_index=1))
+        follower.sync()
+        follower.take_sent()
+    leader.win()  # the follower misses the no-op entry
+    for peer in (4, 5):
+        leader.acknowledge(peer, 3)
+    for _ in range(6):
+        leader.pass_time(TIMING.heartbeat_us)
+        for peer in (4, 5):
+            leader.answer_heartbeat(peer)
+        for message in leader.take_sent():
+            if message.receiver == follower.id:
+                follower.do(message)
+                follower.sync()
+        for message in follower.take_sent():
+            leader.do(message)
+    assert follower.state.doubt_id == 0
+    assert follower.state.commit_index == leader.state.log.last_index == 3
+
+
 def test_a_replica_in_doubt_does_not_get_the_leadership() -> None:
     replica = leading()
     replica.acknowledge(3, 2)
