@@ -5,8 +5,10 @@ input.
 """
 
 import os
+import re
 import select
 import shlex
+import shutil
 import signal
 import sys
 import tempfile
@@ -35,6 +37,9 @@ KEYS = (
 )
 # By the sum of the lit parts, red 1, green 2, blue 4. That is also how terminals number colours.
 COLORS = ("dark", "red", "green", "yellow", "blue", "magenta", "cyan", "white")
+NO_LEADER = "No member leads."
+# The start of what a key like F5 sends (ECMA-48, 5.4), without the final character.
+UNFINISHED_KEY = re.compile(r"\x1b+([O\[]\[?[0-?]*)?")
 
 
 class Demo:
@@ -52,21 +57,26 @@ class Demo:
     def watch(self, has_ended: threading.Event) -> None:
         while not has_ended.is_set():
             self._statuses = self._cluster.statuses(timeout_s=0.4)
+            if self.message == NO_LEADER and self._leader():
+                self.message = ""
             has_ended.wait(0.1)
 
     def press(self, key: str) -> None:
         if key in [str(device.id) for device in self._cluster.devices]:
             self._chosen = self._cluster.devices[int(key) - 1]
-        elif key == "l" and (leader := self._cluster.leader()):
+        elif key == "l" and (leader := self._leader()):
             self._chosen = leader
             leader.kill()
             self.message = f"Member {leader.id} was the leader. p switches it on again."
         elif key == "l":
-            self.message = "No member leads."
+            self.message = NO_LEADER
         elif key == "p":
             (self._chosen.kill if self._chosen.is_on else self._chosen.start)()
         elif key == "w":
             self._chosen.set_wifi(not self._chosen.has_wifi)
+        elif key == "e" and not self._chosen.is_on:
+            self._chosen.wipe()
+            self.message = f"Member {self._chosen.id} is erased. p switches it on."
         elif key == "e":
             self._chosen.wipe()
             self._chosen.start()
@@ -83,8 +93,9 @@ class Demo:
             outcome = str(error)
         self.message = f"count = {value}: {outcome}"
 
-    def table(self, *, lamps: bool = False, colored: bool = False) -> list[str]:
-        lines = [f"  MEMBER  {'LED':10}{'ROLE':22}TERM  COMMIT  KEYS"]
+    def table(self, width: int = 79, *, lamps: bool = False, colored: bool = False) -> list[str]:
+        lines = [f"  MEMBER  {'LED':10}{'ROLE':22}TERM  COMMIT  KEYS"[:width]]
+        state_width = max(0, width - 20)
         for device in self._cluster.devices:
             color = sum(1 << part for part, level in enumerate(device.led) if level)
             if color or not device.is_on:
@@ -94,8 +105,13 @@ class Demo:
             if colored and color:
                 light = f"\x1b[{90 + color}m{light}\x1b[0m"
             mark = ">" if device is self._chosen else " "
-            lines.append(f"{mark} {device.id:<8}{light}{self._state(device)}")
+            lines.append(f"{mark} {device.id:<8}{light}{self._state(device)[:state_width]}")
         return lines
+
+    def _leader(self) -> Device | None:
+        """Return the member that the table calls blue, also between two blinks of its LED."""
+        blue, devices = COLORS.index("blue"), self._cluster.devices
+        return next((device for device in devices if self._colors.get(device.id) == blue), None)
 
     def _state(self, device: Device) -> str:
         status = self._statuses.get(device.id)
@@ -112,11 +128,28 @@ class Demo:
 def _instructions(directory: Path) -> list[str]:
     command = f"{PROGRAM} --config {shlex.quote(str(directory))}"
     commands = [f"cd {shlex.quote(str(ROOT))}", f"{command} put heating on", f"{command} status"]
-    return [*KEYS, "", "In another terminal:", *[f"  {line}" for line in commands]]
+    return ["In another terminal:", *[f"  {line}" for line in commands]]
+
+
+def _fitting(lines: list[str], size: os.terminal_size) -> list[str]:
+    """Return as many of the first lines as the window shows without scrolling."""
+    row_count = 0
+    for count, line in enumerate(lines):
+        row_count += 1 + len(re.sub(r"\x1b\[\d+m", "", line)) // size.columns
+        if row_count > size.lines:
+            return lines[:count]
+    return lines
 
 
 def _next_key() -> str:
     """Return a key, "" if none is pressed within one frame, and "q" at the end of the input."""
+    key = _next_character()
+    while UNFINISHED_KEY.fullmatch(key) and (character := _next_character()):
+        key += character
+    return key
+
+
+def _next_character() -> str:
     if not select.select([sys.stdin], [], [], FRAME_S)[0]:
         return ""
     return os.read(sys.stdin.fileno(), 1).decode("latin-1") or "q"
@@ -139,23 +172,26 @@ def _whole_screen() -> Iterator[None]:
 
 
 def _show_on_terminal(demo: Demo, cluster: LocalCluster) -> None:
-    shown: list[str] = []
+    shown = None
     with _whole_screen():
         while (key := _next_key()) != "q":
             demo.press(key)
             if key == "s":
                 threading.Thread(target=demo.write, daemon=True).start()
-            table = demo.table(lamps=True, colored=not os.environ.get("NO_COLOR"))
-            lines = [*table, "", *_instructions(cluster.directory), ""]
-            lines += textwrap.wrap(demo.message, 79)
-            if lines != shown:
+            size = shutil.get_terminal_size()
+            table = demo.table(size.columns - 1, lamps=True, colored=not os.environ.get("NO_COLOR"))
+            message = textwrap.wrap(demo.message, 79) or [""]
+            lines = [*table, "", *KEYS, "", *message, "", *_instructions(cluster.directory)]
+            if _fitting(lines, size) != lines:
+                lines = _fitting([line for line in lines if line], size)
+            if (lines, size) != shown:
                 print("\x1b[H" + "\x1b[K\n".join(lines), end="\x1b[J", flush=True)
-                shown = lines
+                shown = lines, size
             cluster.check()
 
 
 def _show_as_text(demo: Demo, cluster: LocalCluster) -> None:
-    print(*_instructions(cluster.directory), sep="\n", flush=True)
+    print(*KEYS, "", *_instructions(cluster.directory), sep="\n", flush=True)
     cluster.wait_until_whole()
     shown, key = [""], ""
     while key != "q":

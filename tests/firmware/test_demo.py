@@ -119,6 +119,30 @@ def test_the_keys_and_the_command_that_it_shows(start):
     assert max(len(line) for line in terminal.screen().partition("  cd ")[0].splitlines()) < 80
 
 
+def test_special_keys_members_without_power_and_small_windows(start):
+    terminal = start(COLUMNS="", LINES="")
+    terminal.wait_for("blue +leader")
+    terminal.press("1p2p3p4p5p")
+    terminal.wait_for("no power", 5)
+    terminal.press("4\x1b[15~\x1b[5~\x1b[3~\x1b[1;2Ae")  # F5, PageUp, Delete, Shift-Up
+    terminal.wait_for("Member 4 is erased")
+    terminal.press("l")
+    terminal.wait_for("No member leads")
+    assert terminal.screen().count("no power") == 5
+    terminal.press("1p2p3p5p")
+    terminal.wait_for("blue +leader")
+    wait_until(lambda: "No member leads" not in terminal.screen(), "the message is gone")
+
+    def fits(row_count, width):
+        lines = terminal.screen().splitlines()
+        has_table = all(re.match(r". \d +[●○]", line) for line in lines[1:6])
+        return has_table and 6 <= sum(1 + len(line) // width for line in lines) <= row_count
+
+    for size in ((12, 80), (8, 40)):
+        termios.tcsetwinsize(terminal.inner, size)
+        wait_until(lambda size=size: fits(*size), f"the table stays in a window of {size}")
+
+
 @pytest.mark.parametrize("ending", ["q", "\x03", signal.SIGTERM], ids=["q", "Ctrl-C", "SIGTERM"])
 def test_the_terminal_is_restored(start, tmp_path, ending):
     terminal = start(NO_COLOR="1")
