@@ -50,6 +50,9 @@ class Entry:
         self.value = value
         self.revision = revision
 
+    def __repr__(self) -> str:
+        return f"Entry(value={self.value!r}, revision={self.revision})"
+
     @property
     def text(self) -> str | None:
         """The value as text. Raises ValueError if it is not UTF-8."""
@@ -66,10 +69,13 @@ class Client:
         """`endpoints` are the gateways, as "192.168.1.11:8000,192.168.1.12:8000" or a list.
 
         Prefer addresses to names: MicroPython has no timeout for resolving a name.
-        `timeout_s`: how long a call begins new attempts. The last one may end some seconds later.
+        `timeout_s`: how long a call begins new attempts. Each gateway gets at least one, and the
+        last one may end some seconds later.
         """
         names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
-        self._gateways = [_host_and_port(name) for name in names]
+        if not isinstance(names, (list, tuple)) or not all(isinstance(name, str) for name in names):
+            raise UsageError('write the gateways as text, like "192.168.1.11:8000"')
+        self._gateways = [_host_and_port(name) for name in names if name.strip()]
         if not self._gateways:
             raise UsageError("give at least one gateway")
         secret = _to_bytes(token, "token").strip()
@@ -153,7 +159,8 @@ class Client:
             problems[name] = f"{name}: {problem}"
             failure_count += 1
             sleep_s = 0 if failure_count % len(self._gateways) else max(1, pause_s)
-            if _elapsed_s(start_ms) + sleep_s >= self._timeout_s + wait_s:
+            is_late = _elapsed_s(start_ms) + sleep_s >= self._timeout_s + wait_s
+            if is_late and failure_count >= len(self._gateways):
                 raise Unavailable("; ".join(sorted(problems.values())))
             time.sleep(sleep_s)
 
@@ -203,9 +210,12 @@ class KeyWatch:
         """Return the key as it is now: the first time at once, then as soon as it has changed.
 
         Of several changes between two calls, only the result counts. Return None if there is none
-        in about `timeout_s` (None: for ever): at least 1 s, and longer if a gateway fails.
+        in about `timeout_s` (None: no limit): at least 1 s, and longer if a gateway fails.
+        With any `timeout_s`, raises Unavailable if the gateways or the majority are lost.
         """
-        left_s = _POLL_S if timeout_s is None else timeout_s and _seconds(timeout_s, "timeout_s")
+        left_s = _POLL_S if timeout_s is None else timeout_s
+        if type(left_s) not in (int, float) or not left_s >= 0:
+            raise UsageError("timeout_s must be None or a number of seconds from 0 on")
         while True:
             start_ms = time.ticks_ms()
             wait_s = max(1, min(left_s, _POLL_S))
@@ -275,12 +285,15 @@ def _read(connection: socket.socket, size_bytes: int) -> bytes:
 
 
 def _host_and_port(endpoint: str) -> tuple[str, int]:
-    text = str(endpoint).strip().lower().rstrip("/")
+    text = endpoint.strip().lower().rstrip("/")
     if text.startswith("https:"):
         raise UsageError(f"{text}: this client has no TLS; it needs a gateway with http://")
     host, _, port = text.replace("http://", "").partition(":")
     port = port or "8000"
-    if not host or "/" in host or " " in host or not port.isdigit() or int(port) > 65535:
+    # A resolver would take "8001" for the address 0.0.31.65, and "10.1" for 10.0.0.1.
+    is_number = host.replace(".", "").isdigit() and host.count(".") != 3
+    is_host = host and "/" not in host and " " not in host and not is_number
+    if not is_host or not port.isdigit() or int(port) > 65535:
         raise UsageError(f"'{text}' is no gateway; write it like 192.168.1.11:8000")
     return host, int(port)
 

@@ -1,5 +1,6 @@
 """The HTTP client on MicroPython: its arguments, and answers that a real gateway seldom gives."""
 
+import re
 import socket
 import socketserver
 import threading
@@ -8,6 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.closed_ports import closed_endpoint
+from tests.docs.blocks import blocks
 from tests.firmware.http_rig import PROMPT, Device, running
 
 SILENCE = None
@@ -84,7 +86,14 @@ def test_wrong_arguments_are_named_before_anything_is_sent(device, serve):
     for call, words in {
         "Client('https://127.0.0.1', token='t')": "no TLS",
         "Client([], token='t')": "at least one",
-        "Client('', token='t')": "is no gateway",
+        "Client('', token='t')": "at least one",
+        "Client(None, token='t')": "as text",
+        "Client(('127.0.0.1', 8001), token='t')": "as text",
+        "Client(b'127.0.0.1:8001', token='t')": "as text",
+        "Client([b'127.0.0.1:8001'], token='t')": "as text",
+        "Client(('127.0.0.1', '8001'), token='t')": "'8001' is no gateway",
+        "Client('127.0.0.1,8001', token='t')": "'8001' is no gateway",
+        "Client('127.1:8001', token='t')": "is no gateway",
         "Client('127.0.0.1:http', token='t')": "is no gateway",
         "Client('127.0.0.1/raftpi', token='t')": "is no gateway",
         "Client('127.0.0.1', token=None)": "token must be str or bytes",
@@ -98,7 +107,7 @@ def test_wrong_arguments_are_named_before_anything_is_sent(device, serve):
         "client.put('k', 'v', ttl_s='10s')": "ttl_s",
         "client.put('k', 'v', ttl_s=float('nan'))": "ttl_s",
         "client.delete('k', revision=-1)": "revision",
-        "client.watch_key('k').wait(-1)": "timeout_s",
+        "client.watch_key('k').wait(-1)": "timeout_s must be None or a number of seconds from 0 on",
     }.items():
         error = device(call)
         assert error.startswith("UsageError: ") and words in error, call
@@ -132,6 +141,30 @@ def test_a_write_that_may_have_arrived_is_not_repeated(device, serve, call, repl
 def test_a_write_that_has_changed_nothing_goes_to_the_next_gateway(device, serve, replies):
     connect(device, closed(), serve(*replies), serve(READY, VALUE))
     assert device("client.put('k', 'v'), pauses") == (7, [])
+
+
+def test_a_comma_may_end_the_gateways_and_an_entry_can_be_printed(device, serve):
+    device.run(f"client = Client('{serve(VALUE).endpoint}, ', token='t')")
+    assert device("str(client.get('k'))") == "Entry(value=b'21.5', revision=7)"
+
+
+def test_every_gateway_is_asked_even_if_the_time_is_over(device, serve):
+    connect(device, serve(SILENCE), closed(), serve(VALUE))
+    device.run("raftpi_http._SILENT_S = 0.5; raftpi_http._elapsed_s = lambda start_ms: 60")
+    assert device("client.get('k').text") == "21.5"
+
+
+def test_the_example_of_the_manual_outlasts_a_lost_majority(micropython, serve):
+    lost = answer(503, b'{"detail": "no majority"}', "Retry-After: 60\r\n")
+    put = (READY, VALUE)
+    server = serve(lost, READY, answer(504), *put, lost, *put, VALUE, answer(401))
+    (code,) = blocks("docs/MICROCONTROLLERS.md", "python")
+    code, count = re.subn(r'(?<=Client\()"[^"]*"', repr(server.endpoint), code)
+    assert count == 1
+    with running(micropython, "-c", code) as process:
+        lines = process.stdout.readlines()
+    assert "no majority" in lines[0] and "may be done" in lines[1] and "no majority" in lines[2]
+    assert lines[3] == "the set-point is 21.5\n"
 
 
 def test_the_page_of_another_server_is_no_missing_key(device, serve):
