@@ -6,7 +6,7 @@
 It needs only the standard library. `device/protocol.py` describes the datagrams.
 """
 
-import itertools
+import json
 import math
 import os
 import socket
@@ -46,6 +46,12 @@ def load_client_settings(path: Path) -> ClientSettings:
     """Read client.json, given as the file or as its directory. Raises ConfigurationError."""
     if path.is_dir():
         path = path / CLIENT_FILE
+    # `read_document` takes all that does not end like an object for cut short.
+    with suppress(OSError, ValueError):
+        if not isinstance(json.loads(path.read_bytes()), dict):
+            raise ConfigurationError(
+                f"{path}: the file is JSON, but not the object that setup writes"
+            )
     try:
         document = settings.read_document(str(path))
         return ClientSettings(
@@ -79,7 +85,7 @@ class Client:
         self._signer = protocol.Signer(config.client_key)
         self._ids = range(1, len(self.members) + 1)
         self._nonces = dict.fromkeys(self._ids, bytes(protocol.NONCE_BYTES))
-        self._leader = 1
+        self._leader = 0  # not known
         self._id = os.urandom(protocol.ID_BYTES)
         self._process_id = os.getpid()
         self._sequence = 0
@@ -162,7 +168,7 @@ class Client:
         return result
 
     def status(self, timeout_s: float = STATUS_TIMEOUT_S) -> list[Status | None]:
-        """Return the status of each member, in the order of ids. None means no answer in time."""
+        """Return the status from each address in `members`. None means no answer in time."""
         tag, command = os.urandom(protocol.ID_BYTES), Command(operation=protocol.STATUS)
         found: dict[int, Status] = {}
         with self._lock:
@@ -170,11 +176,11 @@ class Client:
             while len(found) < len(self._ids) and now_us() < deadline_us:
                 for member in self._ids - found.keys():
                     self._send(member, tag, command)
-                for reply in self._replies(tag, self._resend_at_us(deadline_us)):
+                for member, reply in self._replies(tag, self._resend_at_us(deadline_us)):
                     if reply.result.code == protocol.OK:
-                        found[reply.member] = protocol.decode_status(reply.result.data)
+                        found[member] = protocol.decode_status(reply.result.data)
                     else:
-                        self._send(reply.member, tag, command)
+                        self._send(member, tag, command)
                     if len(found) == len(self._ids):
                         break
         return [found.get(member) for member in self._ids]
@@ -194,32 +200,29 @@ class Client:
             self._recent_until_us = 0
 
     def _call(self, command: Command, deadline_us: int) -> Result:
-        """Return the leader's result. Follow the members' hints, and else ask them in turn."""
+        """Return the leader's result. While no leader is known, ask all members at once."""
         tag = os.urandom(protocol.ID_BYTES)
-        in_turn = itertools.cycle([*self._ids[self._leader :], *self._ids[: self._leader]])
-        member = self._leader
-        # Hints may go in a circle, so nobody is asked twice between two waits.
-        asked: set[tuple[int, bytes]] = set()
         answered: set[int] = set()
         is_sent = False
         while now_us() < deadline_us:
-            self._send(member, tag, command)
+            # Hints may go in a circle, so nobody is asked twice between two waits.
+            asked: set[tuple[int, bytes]] = set()
+            for member in [self._leader] if self._leader else self._ids:
+                self._send(member, tag, command)
+                asked.add((member, self._nonces[member]))
             is_sent = True
-            asked.add((member, self._nonces[member]))
-            for reply in self._replies(tag, self._resend_at_us(deadline_us)):
-                answered.add(reply.member)
+            for member, reply in self._replies(tag, self._resend_at_us(deadline_us)):
+                answered.add(member)
                 if reply.result.code not in (protocol.WRONG_NONCE, protocol.NOT_LEADER):
-                    self._leader = reply.member
+                    self._leader = member
                     self._index = reply.result.index
                     self._recent_until_us = now_us() + self._heartbeat_us
                     return reply.result
-                hint = reply.leader if reply.result.code == protocol.NOT_LEADER else reply.member
+                hint = reply.leader if reply.result.code == protocol.NOT_LEADER else member
                 if hint in self._ids and (hint, self._nonces[hint]) not in asked:
-                    member = hint
-                    break
-            else:
-                asked.clear()
-                member = next(in_turn)
+                    self._send(hint, tag, command)
+                    asked.add((hint, self._nonces[hint]))
+            self._leader = 0
         self._recent_until_us = 0
         raise self._failure(len(answered), may_have_written=is_sent and command.sequence > 0)
 
@@ -258,18 +261,24 @@ class Client:
             datagram = protocol.encode_request(self._signer, request)
             self._socket.sendto(datagram, self.members[member - 1])
 
-    def _replies(self, tag: bytes, until_us: int) -> Iterator[Reply]:
-        """Yield the replies with this tag that arrive until then, and note their nonces."""
+    def _replies(self, tag: bytes, until_us: int) -> Iterator[tuple[int, Reply]]:
+        """Yield each reply with this tag that arrives until then, and note its nonce.
+
+        With it comes the id that `members` gives to its sender, which may not be the sender's own.
+        """
         while (left_us := until_us - now_us()) > 0:
             self._socket.settimeout(left_us / 1_000_000)
             try:
-                datagram = self._socket.recv(protocol.MAX_DATAGRAM_BYTES + 1)
+                datagram, address = self._socket.recvfrom(protocol.MAX_DATAGRAM_BYTES + 1)
             except OSError:  # the time is over, or the system reports a closed port
                 continue
             reply = protocol.decode_reply(self._signer, datagram)
-            if reply is not None and reply.tag == tag and reply.member in self._ids:
-                self._nonces[reply.member] = reply.nonce
-                yield reply
+            if reply is None or reply.tag != tag:
+                continue
+            member = self.members.index(address) + 1 if address in self.members else reply.member
+            if member in self._ids:
+                self._nonces[member] = reply.nonce
+                yield member, reply
 
 
 def _revision_if_done(result: Result) -> int | None:

@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from firmware import setup, status
+from firmware import dump, setup, status
 from firmware.client import CLIENT_FILE, STATUS_TIMEOUT_S, TIMEOUT_S, Client
 from firmware.device import protocol
 from raftpi.cli.error_document import error_document
@@ -88,6 +88,14 @@ def _parser() -> Parser:
     listing.add_argument(
         "--keys-only", action="store_true", help="print the keys without their values"
     )
+
+    text = "print the keys in a copy of a device's log file, without a cluster"
+    example = f"mpremote cp :raft.log . && {PROGRAM} dump raft.log"
+    dumping = bare_command(commands, "dump", text, example, _dump)
+    dumping.add_argument("file", metavar="FILE", type=Path, help="the copy; it is only read")
+    dumping.add_argument(
+        "--json", action="store_true", default=argparse.SUPPRESS, help="print JSON"
+    )
     return top
 
 
@@ -114,8 +122,8 @@ def _add_config(parser: Parser) -> None:
 def _add_setup(commands: Commands) -> None:
     example = (
         f"{PROGRAM} setup --ssid home --country DE 192.168.1.201 192.168.1.202 192.168.1.203\n\n"
-        "It asks for the Wi-Fi password, or reads it from standard input. A second run keeps the\n"
-        "keys, and all that you do not give again."
+        "With --ssid it asks for the Wi-Fi password, or reads it from standard input. A second\n"
+        "run keeps the keys, and all that you do not give again."
     )
     parser = bare_command(commands, "setup", "make the settings of all devices", example, _setup)
     add = parser.add_argument
@@ -174,16 +182,21 @@ def _value(text: str) -> bytes:
 def _setup(arguments: Namespace) -> int:
     path = _config(arguments)
     directory = path.parent if path.name == CLIENT_FILE else path
-    is_new = not setup.earlier_documents(directory)
+    earlier = setup.earlier_documents(directory)
+    is_new = not earlier
     if is_new and not (arguments.addresses and arguments.ssid and arguments.country):
         raise UsageError(
             f"a new cluster needs --ssid, --country and addresses (see: {PROGRAM} setup --help)"
         )
+    password = "" if arguments.open else None
+    if arguments.ssid and not arguments.open:
+        ssids = {document["wifi"]["ssid"] for document in earlier.values()}
+        password = _password(is_new=ssids != {arguments.ssid})
     paths = setup.setup(
         directory,
         arguments.addresses,
         ssid=arguments.ssid,
-        password="" if arguments.open else _password(is_new=is_new),
+        password=password,
         country=arguments.country,
         netmask=arguments.netmask,
         pins=arguments.pins,
@@ -191,6 +204,12 @@ def _setup(arguments: Namespace) -> int:
     )
     done = "Made a new cluster" if is_new else "Kept the id and the keys of the cluster"
     print_line(f"{done} in {directory}. Its files hold the keys and the Wi-Fi password.")
+    if changes := setup.changes(earlier, setup.earlier_documents(directory)):
+        for change in changes:
+            print_line(f"Changed {change}")
+        print_line("ALL devices need the new settings.")
+    elif not is_new:
+        print_line("No setting has changed. To change the Wi-Fi password, give --ssid.")
     print_line("Run `make firmware`. Then connect one device at a time by USB, and run its line:\n")
     for settings_path in paths:
         sources = f"dist/firmware/lib dist/firmware/main.py {shlex.quote(str(settings_path))}"
@@ -235,18 +254,33 @@ def _get(arguments: Namespace) -> int:
 def _list(arguments: Namespace) -> int:
     with _connect(arguments) as client:
         items = client.items(os.fsencode(arguments.prefix))
-    if arguments.json:
+    _print_items(items, as_json=arguments.json, keys_only=arguments.keys_only)
+    return 0
+
+
+def _dump(arguments: Namespace) -> int:
+    found = dump.read(arguments.file)
+    _print_items(found.items, as_json=arguments.json)
+    print_note(
+        f"member {found.member} of cluster {found.cluster.hex()}: the last entry has term "
+        f"{found.term}, index {found.index}. The newest log has the highest term, then index"
+    )
+    print_note("the last writes in it may never have been confirmed, and later ones may be missing")
+    return 0
+
+
+def _print_items(items: list[protocol.Item], *, as_json: bool, keys_only: bool = False) -> None:
+    if as_json:
         entries = [
             {**json_text("key", item.key), "revision": item.revision}
-            if arguments.keys_only
+            if keys_only
             else entry_document(item.key, item.value, item.revision)
             for item in items
         ]
         print_json({"entries": entries})
     else:
         for item in items:
-            print_line(shown(item.key) + ("" if arguments.keys_only else f"\t{shown(item.value)}"))
-    return 0
+            print_line(shown(item.key) + ("" if keys_only else f"\t{shown(item.value)}"))
 
 
 def _put(arguments: Namespace) -> int:

@@ -52,6 +52,11 @@ def setup(
             f"the cluster in {directory} has {len(first['members'])} members, and that cannot "
             "change. For a new cluster choose another directory"
         )
+    if members != first["members"] and sorted(members) == sorted(first["members"]):
+        raise Refused(
+            "these are the cluster's addresses in another order, and the devices would disagree "
+            f"about their ids. Leave them out, or keep the order: {' '.join(first['members'])}"
+        )
     wifi = _given(ssid=ssid, password=password, country=country, netmask=netmask)
     led = _given(pins=None if pins is None else list(pins), common_anode=common_anode)
     shared = {
@@ -100,6 +105,23 @@ def earlier_documents(directory: Path) -> dict[int, Document]:
     if len(identities) > 1:
         raise Refused(f"{directory} has files of different clusters; setup overwrites no keys")
     return documents
+
+
+def changes(before: dict[int, Document], after: dict[int, Document]) -> list[str]:
+    """Return a line for each setting that differs on some device. It shows no password."""
+    lines = []
+    for member in sorted(before.keys() & after.keys()):
+        old, new = _changeable(before[member]), _changeable(after[member])
+        for name, value in new.items():
+            if value != old[name]:
+                texts = [json.dumps(one, ensure_ascii=False) for one in (old[name], value)]
+                lines.append(name if name == "password" else f"{name}: {' -> '.join(texts)}")
+    return list(dict.fromkeys(lines))
+
+
+def _changeable(document: Document) -> Document:
+    shared = {name: document[name] for name in ("members", "timing_ms")}
+    return {**shared, **document["wifi"], **document["led"]}
 
 
 def _new_document() -> Document:

@@ -28,7 +28,11 @@ def table(addresses: Sequence[str], statuses: Statuses) -> list[str]:
     """Return the lines of a table with one row for each member."""
     rows: list[Sequence[str]] = [_HEAD]
     for member, (address, one) in enumerate(zip(addresses, statuses, strict=True), 1):
-        row = [str(member), address, *(_cells(one) if one else ["-", "no answer"])]
+        row = [
+            str(one.id if one else member),
+            address,
+            *(_cells(one) if one else ["-", "no answer"]),
+        ]
         rows.append(row + ["-"] * (len(_HEAD) - len(row)))
     return columns(rows, _RIGHTS)
 
@@ -48,6 +52,12 @@ def problems(statuses: Statuses) -> list[str]:
             f"no answer from {_members(silent)}: off, stopped, not in the Wi-Fi, at another "
             "address, or with other keys"
         )
+    found += [
+        f"member {one.id} answers where client.json expects member {member}: the order of its "
+        "`members` is wrong, or that device has other settings"
+        for member, one in enumerate(statuses, 1)
+        if one and one.id != member
+    ]
     if has_leader(statuses):
         doubting = [one.id for one in answered if one.in_doubt]
         if doubting:
@@ -75,8 +85,10 @@ def _why_no_leader(answered: list[Status], member_count: int) -> str:
         )
     if member_count - len(doubting) < majority:
         return (
-            f"no leader, because too many are in doubt: {_members(doubting)}. They have lost their "
-            f"logs, and an election needs {majority} members that have not. Waiting does not help"
+            f"no leader, because too many are in doubt: {_members(doubting)}. Each lost its log "
+            "once, and has no vote until a leader clears the doubt, even if it has keys again. "
+            f"An election needs {majority} votes, so waiting does not help. Save the keys with "
+            "`python3 -m firmware dump`, then start anew: see docs/MICROCONTROLLERS.md"
         )
     voter_count = len(answered) - len(doubting)
     if voter_count < majority:

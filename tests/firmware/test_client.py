@@ -127,6 +127,14 @@ def test_a_write_whose_leader_dies_before_the_reply_is_applied_once(members, cli
     assert len(members.members) == 2
 
 
+def test_a_silent_member_costs_no_wait_while_no_leader_is_known(members, client, monkeypatch):
+    members.stop(1)
+    members.leader()
+    # Nothing is sent again, so the first round must reach the leader.
+    monkeypatch.setattr(client, "_resend_at_us", lambda deadline_us: deadline_us)
+    assert client.get("k") is None
+
+
 def test_the_client_goes_on_after_all_members_restart(members, client):
     client.put("k", "old")
     members.start(*IDS)

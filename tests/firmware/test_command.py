@@ -6,6 +6,7 @@ import os
 import pty
 import subprocess
 import sys
+from binascii import crc32
 
 import pytest
 
@@ -50,11 +51,43 @@ def test_setup_twice(run):
     assert "secret" not in out
     assert run("setup", "--common-anode")[0] == 0
     assert (device().wifi, device().led.common_anode) == (first.wifi, True)
-    assert run("setup", stdin=b"secret 2\n")[1].startswith("Kept the id and the keys")
+    assert run("setup", "--ssid", "home", stdin=b"secret 2\n")[1].startswith(
+        "Kept the id and the keys"
+    )
     assert (device().wifi.password, device().member_key) == ("secret 2", first.member_key)
     assert device().led == settings.Led(pins=[2, 3, 4], common_anode=True)
     assert run("setup", "--open")[0] == 0
     assert device().wifi.password == ""
+
+
+def test_a_second_setup_names_what_it_changes(run):
+    run("setup", *NEW, stdin=b"secret 1")
+    out = run("setup", "--ssid", "attic", "--country", "us", stdin=b"secret 2")[1]
+    assert out.splitlines()[1:5] == [
+        'Changed ssid: "home" -> "attic"',
+        "Changed password",
+        'Changed country: "DE" -> "US"',
+        "ALL devices need the new settings.",
+    ]
+    assert "secret" not in out
+    assert "No setting has changed" in run("setup", "--ssid", "attic")[1]
+
+
+def test_setup_refuses_the_addresses_in_another_order(run):
+    run("setup", *NEW, "--open")
+    before = device()
+    code, _, err = run("setup", *reversed(NEW[4:]))
+    assert (code, device()) == (1, before)
+    assert "another order" in err
+
+
+def test_only_an_ssid_makes_setup_read_a_password_and_a_new_one_needs_it(run):
+    run("setup", *NEW, "--open")
+    code, _, err = run("setup", "--ssid", "secured")
+    assert (code, device().wifi.ssid) == (2, "home")
+    assert "add --open" in err
+    assert run("setup", "--country", "US", stdin=b"not read")[0] == 0
+    assert sys.stdin.read() == "not read"
 
 
 @pytest.mark.parametrize(
@@ -132,6 +165,83 @@ def test_the_option_comes_before_the_variable_and_that_before_the_default(
     assert run("--config", "pico-cluster/client.json", "list")[0] == 0
 
 
+def test_json_that_is_no_object_is_not_called_cut_short(run, tmp_path):
+    (tmp_path / "client.json").write_text("[]")
+    code, _, err = run("list", "--config", "client.json")
+    assert code == 10
+    assert "not the object that setup writes" in err
+
+
+def test_members_in_another_order_are_named_and_still_serve(run, members):
+    path = members.directory / "client.json"
+    document = json.loads(path.read_text())
+    document["members"].append(document["members"].pop(0))
+    path.write_text(json.dumps(document))
+    assert run("put", "k", "v", "--timeout", "60")[0] == 0
+    code, out, err = run("status", "--timeout", "60")
+    assert (code, [line.split()[0] for line in out.splitlines()[1:]]) == (0, ["2", "3", "1"])
+    assert "member 2 answers where client.json expects member 1" in err
+
+
+def test_dump_prints_the_snapshot_and_later_entries_as_list_does(run, members):
+    with members.lock:
+        for number in range(30):
+            members.write_as_others(1, b"%32d" % number)
+    run("delete", f"{0:32}")
+    run("put", "last", "-", stdin=b"\xff")
+    listed, as_json = run("list")[1], run("list", "--json")[1]
+    leader = members.leader()
+    last = members.members[leader].status()
+    members.stop(*IDS)
+    path = f"pico-cluster/flash-{leader}/raft.log"
+    code, out, err = run("dump", path)
+    assert (code, out, out.count("\n")) == (0, listed, 30)
+    assert 0 < last.snapshot_index < last.commit_index
+    assert f"term {last.term}, index {last.commit_index}." in err
+    assert "never have been confirmed" in err
+    assert run("dump", path, "--json")[1] == as_json
+
+
+WRITE_LOG = """
+import sys
+from firmware.device import log_file, messages, protocol, settings
+from raftpi.raft.log import LogEntry
+own = settings.load(sys.argv[1] + "/pico-cluster/device-2/settings.json")
+file = log_file.LogFile(sys.argv[1], own, messages.Codec(own))
+blank = file.blank(in_doubt=False)
+file.replace(blank)
+put = protocol.Command(operation=protocol.PUT, key=b"k", value=b"v", client=b"client 1", sequence=1)
+file.append(blank.hard_state, [LogEntry(index=2, term=1, command=protocol.encode_command(put))])
+"""
+
+
+def test_dump_reads_a_file_that_micropython_wrote(run, micropython, built, tmp_path):
+    run("setup", *NEW, "--open")
+    subprocess.run([micropython, "-c", WRITE_LOG, tmp_path], cwd=built / "lib", check=True)
+    code, out, err = run("dump", "raft.log")
+    assert (code, out) == (0, "k\tv\n")
+    assert f"member 2 of cluster {device().cluster.hex()}" in err
+
+
+def test_dump_names_a_damaged_or_foreign_file_and_leaves_it(run, members, tmp_path):
+    leader = members.leader()
+    members.stop(*IDS)
+    good = (members.directory / f"flash-{leader}/raft.log").read_bytes()
+    header = b"RPML\x02" + good[5:15]
+    path = tmp_path / "raft.log"
+    for data, expected, cause in [
+        (good[:-1], 12, "damaged"),
+        (good[:9], 12, "damaged"),
+        (good[:6] + b"\0" + good[7:], 12, "damaged"),
+        (header + crc32(header).to_bytes(4, "little") + good[19:], 1, "another format"),
+        (b"{}", 1, "not the raft.log"),
+    ]:
+        path.write_bytes(data)
+        code, out, err = run("dump", "raft.log")
+        assert (code, out, path.read_bytes()) == (expected, "", data)
+        assert cause in err
+
+
 def test_the_status_of_a_healthy_cluster(run, members):
     leader = members.leader()
     code, out, err = run("status", "--timeout", "60")
@@ -179,6 +289,7 @@ def test_the_status_says_what_is_wrong(tmp_path):
         members.run_until(lambda: "needs 2 members with a vote, but 1" in problems(members))
         members.start(1, 2, wiped=True)
         members.run_until(lambda: "too many are in doubt: members 1, 2" in problems(members))
+        assert "firmware dump" in problems(members)
 
 
 def test_the_colours_are_those_of_boards():
