@@ -103,11 +103,12 @@ soak: browser-environment micropython-environment playground ## Run the tests th
 greenhouse: test-environment ## Test the example of a greenhouse while boards are killed (five minutes)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/cluster/test_greenhouse.py
 
-service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (30 minutes)
-	@sh scripts/bench_packages.sh $(board_packages) dnsmasq-base
+service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (40 minutes)
+	@sh scripts/bench_packages.sh $(board_packages) $(pi_packages) dnsmasq-base
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_previous_release.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_home_network.py || $(none_is_fine)
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/gpio || $(none_is_fine)
 
 mutants: test-environment ## Run mutation tests
 	@$(run) tests.mutants

@@ -15,7 +15,14 @@ from tests.boards.playbook import PlaybookRun
 from tests.gpio.led_monitor import LedMonitor
 from tests.gpio.mixed_cluster import PI, PI_LED, MixedCluster
 
-pytestmark = [pytest.mark.root, pytest.mark.gpio, pytest.mark.limit_s(1500)]
+# The playbook takes eight minutes on the emulated Pi, so `make service` runs this, and CI does not.
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.gpio,
+    pytest.mark.boards,
+    pytest.mark.soak,
+    pytest.mark.limit_s(1500),
+]
 
 ELECTION_S = 6.0
 # How much later the emulated Pi reacts, and the registers are read.
