@@ -14,6 +14,8 @@ from tests.sim.broken import VOTING_AHEAD
 
 EVERY_RARE_STATE = [rare_state for group in RARE_STATES for rare_state in group]
 LIMIT_COUNT = 400
+# Tried first, which saves minutes. After a change of the simulator, another seed may be needed.
+LIKELY_SEED = 211
 
 
 def make_plan(seed: int, *, combination_count: int) -> SimulationPlan:
@@ -75,7 +77,7 @@ def test_combinations_do_not_change_what_else_a_seed_draws() -> None:
 @pytest.mark.slow
 def test_combinations_find_an_entry_lost_by_a_transfer_during_a_membership_change() -> None:
     """A bug of 0.1.0 with feature level 1 that 10,000 seeds without combinations did not find."""
-    for seed in range(LIMIT_COUNT):
+    for seed in (LIKELY_SEED, *range(LIMIT_COUNT)):
         if draw(seed).boards != 3 or draw(seed).combination_count == 0:
             continue  # the bug needs a cluster in which two voters are a majority
         report = run_seed(seed, code=VOTING_AHEAD)
