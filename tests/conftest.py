@@ -1,11 +1,15 @@
-"""What holds for every test: no settings of the person who runs it, and an end to waiting."""
+"""What holds for every test: no settings of the user or of other tests, and a time limit."""
 
+import importlib
 import os
+import pkgutil
 import signal
 from collections.abc import Generator
 
 import pytest
 from hypothesis import settings
+
+import raftpi
 
 # How long a test may take before it fails, so that one that hangs is named and not the run.
 LIMIT_S = 120
@@ -31,6 +35,24 @@ settings.register_profile(
     "raftpi", deadline=None, print_blob=True, derandomize=os.environ.get("CI") is not None
 )
 settings.load_profile("raftpi")
+
+
+@pytest.fixture(scope="session")
+def whole_package() -> None:
+    """Import every module of raftpi (a second)."""
+    for module in pkgutil.walk_packages(raftpi.__path__, "raftpi."):
+        if not module.name.endswith(".__main__"):
+            importlib.import_module(module.name)
+
+
+@pytest.fixture
+def monkeypatch(whole_package: None, monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
+    """Return pytest's fixture, once nothing of raftpi is left to import.
+
+    raftpi imports many modules late. One that is first imported under a patch copies the patched
+    value with `from ... import`, and keeps it for all later tests.
+    """
+    return monkeypatch
 
 
 def limit_s_of(item: pytest.Item) -> float:

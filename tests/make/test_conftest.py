@@ -1,4 +1,4 @@
-"""A test that hangs fails after its time limit, and the next tests run."""
+"""A test that hangs or patches does no harm to the next tests."""
 
 from pathlib import Path
 
@@ -32,3 +32,23 @@ def test_a_hanging_test_fails_and_the_next_one_runs(pytester: pytest.Pytester) -
     result = pytester.runpytest_subprocess(str(path))
     result.assert_outcomes(failed=1, passed=1)
     result.stdout.fnmatch_lines(["*still not done after 0.2 s*"])
+
+
+PATCHING = """
+from raftpi.client import find_cluster
+
+def test_patches(monkeypatch):
+    monkeypatch.setattr(find_cluster, "BOARD_CONFIG", "patched")
+    import raftpi.cli.arguments.board
+
+def test_next():
+    from raftpi.cli.arguments.board import BOARD_CONFIG
+    assert BOARD_CONFIG == "/etc/raftpi/raftpi.toml"
+"""
+
+
+@pytest.mark.slow
+def test_a_module_that_is_imported_late_does_not_keep_a_patch(pytester):
+    pytester.makeconftest((ROOT / "tests" / "conftest.py").read_text(encoding="utf-8"))
+    pytester.makepyfile(PATCHING)
+    pytester.runpytest_subprocess().assert_outcomes(passed=2)
