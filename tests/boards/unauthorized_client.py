@@ -9,6 +9,7 @@ import json
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import zmq
@@ -102,8 +103,10 @@ class UnauthorizedClient:
         if kind == zmq.SUB:
             socket.setsockopt(zmq.SUBSCRIBE, b"")
         connect(socket, endpoint)
-        for frame in frames:
-            socket.send(frame, zmq.DONTWAIT)
+        # If the node has refused the handshake already, ZeroMQ has no queue for the rest.
+        with suppress(zmq.Again):
+            for frame in frames:
+                socket.send(frame, zmq.DONTWAIT)
         self._connections.append((socket, monitor))
 
     def count_answers(self) -> dict[str, int]:

@@ -12,6 +12,14 @@ from raftpi.errors import LockLost, RaftpiError, Unavailable
 from raftpi.status import NodeStatus
 
 
+def wait_for(event: threading.Event) -> None:
+    """Wait up to a minute, in short steps as the real client does.
+
+    If a signal arrives just before a system call begins, Python runs its handler after that call.
+    """
+    assert any(event.wait(0.1) for _ in range(600))
+
+
 class FakeLock:
     """Replaces `raftpi.client.Lock`. It is held for `left_s`, which does not change by itself."""
 
@@ -26,6 +34,11 @@ class FakeLock:
 
     def acquire(self) -> None:
         self.left_s = self.left_when_held_s
+
+    def acquire_never(self) -> None:
+        """Replace `acquire` for a lock that another program holds."""
+        print("waits", flush=True)
+        wait_for(threading.Event())
 
     def check(self) -> None:
         if not self.left_s:
@@ -52,7 +65,7 @@ class FakeWatch:
 
     def __iter__(self) -> Iterator[SimpleNamespace]:
         yield from self._events
-        assert self._closed.wait(30)
+        wait_for(self._closed)
 
     def close(self) -> None:
         self._closed.set()

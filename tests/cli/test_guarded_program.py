@@ -202,7 +202,7 @@ FakeLock.ttl_s = float(sys.argv[1])
 client.left_s = FakeLock.ttl_s * 0.9
 client.events, client.watch_waits = [WatchEvent(revision=1, is_reset=True)], True
 if sys.argv[3] == "taken":
-    FakeLock.acquire = lambda lock: (print("waits", flush=True), __import__("time").sleep(60))
+    FakeLock.acquire = FakeLock.acquire_never
 watch.STOP_US = 100_000
 connection.open_client = client.open
 sys.exit(main.main([sys.argv[2], "--endpoints", "h:1", *sys.argv[3:]]))

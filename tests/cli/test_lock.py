@@ -178,10 +178,7 @@ import sys
 from raftpi.cli import connection, main
 from tests.cli.fake_client import FakeClient, FakeLock
 if sys.argv[1] == "wait":
-    def acquire(lock):
-        print("waits", flush=True)
-        __import__("threading").Event().wait()
-    FakeLock.acquire = acquire
+    FakeLock.acquire = FakeLock.acquire_never
 connection.open_client = FakeClient().open
 sys.exit(main.main(["lock", "--endpoints", "h:1", "heater", "sh", "-c", sys.argv[2]]))
 """

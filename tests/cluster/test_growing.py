@@ -202,7 +202,7 @@ def test_a_running_gateway_follows_the_members(cluster):
             shows(True)
             grow(cluster, 2, 3)
             shows(True, True, True)
-            assert b'"pi3"' in fetch("/metrics")
+            wait_until(lambda: b'"pi3"' in fetch("/metrics"), "the metrics name pi3")
             cluster.end(1)
             shows(False, True, True)
             fetch("/v1/kv/heating", data=b"on", method="PUT")

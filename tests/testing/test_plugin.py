@@ -20,14 +20,14 @@ def test_fails(raftpi_cluster, raftpi_client):
 """
 
 HANGS = """
-import signal
+import time
 
 def test_hangs(raftpi_cluster, raftpi_client):
     pids = [node.pid for node in raftpi_client.status()]
     raftpi_cluster.pause_leader()
     print("\\npids", *pids, flush=True)
     while True:
-        signal.pause()
+        time.sleep(0.1)  # not one long call, which may begin just after the signal
 """
 
 
