@@ -138,15 +138,6 @@ class DashboardFeed:
         self._views = {node_id: self._views.get(node_id, unknown) for node_id in infos}
         self._received_us = {node_id: self._received_us.get(node_id, 0) for node_id in infos}
 
-    def statuses(self) -> dict[int, tuple[NodeStatus, int, bool]]:
-        """Return for each node its last status, the status's age in µs, and if it is connected."""
-        now_us = self._clock_us()
-        return {
-            node_id: (view.status, now_us - self._received_us[node_id], view.connected)
-            for node_id, view in self._views.items()
-            if view.status is not None
-        }
-
     def own_status(self) -> NodeStatus | None:
         """Return the status of the board's own node, or None if its daemon is dead or hangs."""
         view = self._views[self._home]

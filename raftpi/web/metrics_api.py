@@ -11,7 +11,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from raftpi.formats.json_documents import NodeView
 from raftpi.web.endpoint import ANY, ApiOperation, Problem, gateway_of
 
 
@@ -56,11 +55,9 @@ async def metrics(request: Request) -> Response:
     except ModuleNotFoundError as error:
         raise Problem(501, "metrics need the Python package prometheus-client") from error
 
-    gateway, state = gateway_of(request), request.app.state
-    view = NodeView(*gateway.feed.statuses().get(gateway.config.node.id, (None, 0, False)))
-    text = metrics_text(
-        view.status if view.is_online else None, state.request_counts, state.subscribers.count
-    )
+    feed, state = gateway_of(request).feed, request.app.state
+    feed.update()
+    text = metrics_text(feed.own_status(), state.request_counts, state.subscribers.count)
     return Response(text, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 

@@ -6,12 +6,11 @@ import pytest
 
 from tests.playground.visitor import Visitor, expect_healthy
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
 DRILL_MS = 60_000
 
 
-@pytest.mark.alone
 def test_a_drill_runs_and_its_report_can_be_shown(visit: Callable[..., Visitor]) -> None:
     visitor = visit()
     expect_healthy(visitor.page)

@@ -78,20 +78,6 @@ def test_before_the_first_status_all_nodes_are_offline(cluster: FakeCluster) -> 
     assert not document["quorum"]["has"]
 
 
-def test_the_age_of_the_last_status_grows(cluster: FakeCluster) -> None:
-    assert cluster.feed.statuses() == {}
-    cluster.publish_healthy()
-    cluster.status_feeds.disconnected = {3}
-    cluster.publish(make_status(1), after_us=300_000)
-    cluster.now_us += 10_000
-    found = cluster.feed.statuses()
-    assert {node_id: entry[1:] for node_id, entry in found.items()} == {
-        1: (10_000, True),
-        2: (310_000, True),
-        3: (310_000, False),
-    }
-
-
 def test_a_new_role_is_published_at_once_and_numbers_five_times_a_second(
     cluster: FakeCluster,
 ) -> None:

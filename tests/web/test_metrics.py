@@ -114,6 +114,16 @@ def test_a_silent_node_has_no_other_metrics(cluster: FakeCluster, http: TestClie
     assert found["raftpi_http_streams"] == 0
 
 
+def test_a_node_is_up_although_the_gateway_was_busy(cluster, http):
+    """The first request imports prometheus-client, which can take longer than a status counts."""
+    cluster.publish_healthy()
+    cluster.now_us += 2_000_000
+    cluster.status_feeds.newest = {1: make_status(1)}
+    assert metric_values(http)["raftpi_up"] == 1
+    cluster.now_us += 2_000_000
+    assert metric_values(http)["raftpi_up"] == 0
+
+
 def test_what_a_node_does_not_know_is_no_metric(cluster: FakeCluster, http: TestClient) -> None:
     cluster.publish_healthy()
     found = metric_values(http)
