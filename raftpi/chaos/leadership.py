@@ -1,6 +1,6 @@
 """Who led the cluster when, and whether all boards are healthy, according to their statuses."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from raftpi.client.status_changes import LatestStatuses, StatusSource
@@ -11,7 +11,7 @@ from raftpi.status import Condition, NodeStatus
 
 @dataclass(slots=True, kw_only=True)
 class LeadershipPeriod:
-    """A time in which one board was the leader and held a lease, by the caller's clock."""
+    """A time in which one board was the leader of one term, by the caller's clock."""
 
     leader: int
     name: str
@@ -70,29 +70,23 @@ class StatusTracker:
 class LeadershipHistory:
     """The periods of leadership; times are microseconds of one monotonic clock.
 
-    A period ends when the leader was last seen, so the time without a leader may be reported too
-    long, by up to the time between two updates, but never too short. A leader that only reported
-    the extension of its lease late has led all the time.
+    A period lasts from the first to the last time that the leader was seen with a lease. It has
+    also led in between, when lost heartbeats let the lease expire: a node that steps down never
+    leads the same term again.
     """
 
     def __init__(self) -> None:
         self.periods: list[LeadershipPeriod] = []
-        self._has_lost_lease = False
 
     def update(self, statuses: LatestStatuses, now_us: int) -> str:
         """Process the current statuses; return a sentence about a new leader, or ""."""
         last = self.periods[-1] if self.periods else None
         leader = leader_with_lease(statuses)
         if leader is None:
-            self._has_lost_lease = (
-                self._has_lost_lease or last is None or not _may_still_lead(last, statuses)
-            )
             return ""
-        is_same = last is not None and (last.leader, last.term) == (leader.id, leader.term)
-        if last is not None and is_same and not self._has_lost_lease:
+        if last is not None and (last.leader, last.term) == (leader.id, leader.term):
             last.until_us = now_us
             return ""
-        self._has_lost_lease = False
         # It has been the leader since it sent this status.
         from_us = max(now_us - statuses[leader.id][1], last.until_us if last else 0)
         self.periods.append(
@@ -104,25 +98,24 @@ class LeadershipHistory:
                 until_us=now_us,
             )
         )
-        return "" if last is None or is_same else f"{leader.name} leads term {leader.term}"
+        return "" if last is None else f"{leader.name} leads term {leader.term}"
 
-    def leaderless_us(self, from_us: int, until_us: int) -> int:
-        """Return how long there was no leader in this time span."""
-        led_us = sum(
-            max(0, min(period.until_us, until_us) - max(period.from_us, from_us))
-            for period in self.periods
-        )
-        return until_us - from_us - led_us
+    def leaderless_us(self, from_us: int, until_us: int, writes_us: Sequence[int] = ()) -> int:
+        """Return the longest time without a leader in this time span.
+
+        `writes_us` are the times at which writes were acknowledged. Each shows that there was a
+        leader, even if it had no lease. So the result is never longer than the longest gap in them.
+        """
+        led = [(period.from_us, period.until_us) for period in self.periods]
+        led += [(at_us, at_us) for at_us in (*writes_us, until_us)]
+        longest_us, since_us = 0, from_us
+        for begin_us, end_us in sorted(led):
+            longest_us = max(longest_us, min(begin_us, until_us) - since_us)
+            since_us = max(since_us, end_us)
+        return longest_us
 
     def terms(self, from_us: int) -> tuple[int, ...]:
         """Return the terms of all leaders since this time, and of the one before."""
         before = [period.term for period in self.periods if period.from_us <= from_us][-1:]
         since = [period.term for period in self.periods if period.from_us > from_us]
         return tuple(sorted({*before, *since}))
-
-
-def _may_still_lead(period: LeadershipPeriod, statuses: LatestStatuses) -> bool:
-    """Whether this leader's last status claims a lease, and the connection is still open."""
-    status, _, connected = statuses[period.leader]
-    leads = status.role == "leader" and status.term == period.term
-    return connected and leads and status.lease_us > 0

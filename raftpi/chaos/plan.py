@@ -268,10 +268,11 @@ def _partition(plan: DrillPlan, names: Mapping[int, str], leader: int) -> list[F
         others = tuple(node for node in names if node not in side)
         cut = {"blocked_out": others} | ({} if plan.one_way else {"blocked_in": others})
         found += [FaultOrder(node=node, chaos=cut) for node in side]
-    judge = [join_names(names[node] for node in side) for side in sides]
     if plan.one_way:
-        return _with_description(f"the others no longer receive messages from {judge[0]}", found)
-    return _with_description(f"{' | '.join(judge)} can no longer reach each other", found)
+        senders = join_names(names[node] for node in sides[0])
+        return _with_description(f"the others no longer receive messages from {senders}", found)
+    groups = join_names(f"({', '.join(names[node] for node in side)})" for side in sides)
+    return _with_description(f"the network splits into {groups}", found)
 
 
 def _with_description(description: str, given: list[FaultOrder]) -> list[FaultOrder]:

@@ -31,10 +31,10 @@ class RogueResult:
 class DrillResult:
     """How the cluster coped with the fault, measured from its beginning.
 
-    `leaderless_ms` is the time in which no board held a leader's lease. `longest_gap_ms` is the
-    longest time between two acknowledged writes of any clients. `linearizable` is "yes", "no" or
-    "undecided". Anything but "yes" fails, and so does a `lost_count` of -1, which means that the
-    writes could not be read back.
+    `leaderless_ms` is the longest time without a leader. `longest_gap_ms` is the longest time
+    between two acknowledged writes of any clients, which is never less. `linearizable` is "yes",
+    "no" or "undecided". Anything but "yes" fails, and so does a `lost_count` of -1, which means
+    that the writes could not be read back.
     """
 
     passed: bool = False
@@ -104,7 +104,7 @@ def judge(facts: DrillResult, *, problem: str, rogue_name: str, leader_name: str
         return replace(facts, passed=False, text=text)
     if rogue is None:
         text = (
-            f"No write was lost: {facts.leaderless_ms} ms without a leader, at most "
+            f"No write was lost: at most {facts.leaderless_ms} ms without a leader and "
             f"{facts.longest_gap_ms} ms between confirmed writes"
         )
     else:

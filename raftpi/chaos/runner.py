@@ -295,7 +295,8 @@ class DrillRun:
     async def _judge(self) -> DrillResult:
         from_us, until_us = self.phase_start_us("fault") or 0, self.phase_start_us("judging") or 0
         acknowledged_count, failed_count, unknown_count = self.workload.counts()
-        self.gap_us = longest_gap_us(self.workload.acknowledged_us(), from_us, until_us)
+        writes_us = self.workload.acknowledged_us()
+        self.gap_us = longest_gap_us(writes_us, from_us, until_us)
         try:
             lost_count = await self.workload.lost_count()
             linearizable = await self.workload.linearizable()
@@ -303,7 +304,7 @@ class DrillRun:
             self._add_event(f"✗ the writes cannot be read back: {error}")
             lost_count, linearizable = -1, "undecided"
         facts = DrillResult(
-            leaderless_ms=self.leadership.leaderless_us(from_us, until_us) // 1000,
+            leaderless_ms=self.leadership.leaderless_us(from_us, until_us, writes_us) // 1000,
             longest_gap_ms=(self.gap_us[1] - self.gap_us[0]) // 1000,
             acknowledged_count=acknowledged_count,
             failed_count=failed_count,

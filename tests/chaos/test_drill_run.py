@@ -56,7 +56,7 @@ async def test_the_phases_follow_each_other() -> None:
     assert await stage.after(1.4) == "after"
     assert await stage.after(0.1) == "judging"
     assert stage.said() == (
-        "pi1 | pi2 and pi3 can no longer reach each other",
+        "the network splits into (pi1) and (pi2, pi3)",
         "all boards can reach each other again",
     )
 

@@ -51,12 +51,23 @@ def test_a_leader_whose_status_is_late_has_led_all_the_time() -> None:
     assert leadership.leaderless_us(1_000_000, 1_400_000) == 0
 
 
-def test_a_leader_did_not_lead_while_it_had_no_lease() -> None:
+def test_a_leader_has_led_its_term_also_while_it_had_no_lease() -> None:
     leadership = LeadershipHistory()
     leadership.update(healthy_statuses(), 1_000_000)
     leadership.update(healthy_statuses(lease_us=0), 1_100_000)
     assert leadership.update(healthy_statuses(), 1_201_000) == ""
-    assert leadership.leaderless_us(1_000_000, 1_201_000) == 200_000
+    assert leadership.leaderless_us(1_000_000, 1_201_000) == 0
+    assert len(leadership.periods) == 1
+
+
+def test_the_longest_time_without_a_leader_and_without_a_write_counts() -> None:
+    leadership = LeadershipHistory()
+    for term, at_us in ((4, 1_000_000), (5, 1_301_000), (6, 1_501_000)):
+        leadership.update(healthy_statuses(term=term), at_us)
+    assert leadership.leaderless_us(1_000_000, 1_501_000) == 300_000
+    assert leadership.leaderless_us(1_000_000, 1_501_000, [900_000, 1_050_000]) == 250_000
+    assert leadership.leaderless_us(1_000_000, 1_501_000, [1_150_000]) == 199_000
+    assert leadership.leaderless_us(1_000_000, 2_001_000, [2_500_000]) == 500_000
 
 
 def test_the_problem_of_a_cluster_is_named() -> None:

@@ -115,7 +115,7 @@ def test_every_drill_describes_its_fault_and_names_the_board() -> None:
 def test_a_partition_cuts_only_the_links_between_its_sides() -> None:
     given = make_fault_orders(DrillPlan(drill="partition", sides=((1, 2), (3,))), NAMES, leader=1)
     assert cuts(given) == {1: ((3,), (3,)), 2: ((3,), (3,)), 3: ((1, 2), (1, 2))}
-    assert given[0].description == "pi1 and pi2 | pi3 can no longer reach each other"
+    assert given[0].description == "the network splits into (pi1, pi2) and (pi3)"
 
 
 def test_boards_that_are_not_named_form_another_side() -> None:

@@ -63,7 +63,7 @@ def test_events_and_result_of_a_drill_are_printed(
 ) -> None:
     assert main(["chaos", "partition", "pi1,2/3", "--for", "1", *WHERE]) == 0
     said = capsys.readouterr().out
-    assert "s  pi1 and pi2 | pi3 can no longer reach each other\n" in said
+    assert "s  the network splits into (pi1, pi2) and (pi3)\n" in said
     assert "✓ No write was lost: " in said
     assert "  lost writes " in said
     # Each node is first asked whether it allows faults, and then gets its part of the partition.

@@ -67,6 +67,7 @@ def test_the_cluster_passes(place: Place, name: str, monkeypatch: pytest.MonkeyP
     assert verdict.passed, state
     assert verdict.lost_count == 0
     assert verdict.acknowledged_count > 20
+    assert verdict.leaderless_ms <= verdict.longest_gap_ms
     with Client(place.cluster.endpoints()) as client:
         assert client.list("raftpi/drill/") == []
     if name == "partition":
@@ -88,7 +89,7 @@ def test_the_faults_end_by_themselves_if_the_process_of_a_drill_is_killed(place:
     wait_until(place.is_well, "all boards are well")
     with place.command("partition", "--for", "4") as drill:
         assert drill.stdout is not None
-        assert "can no longer reach each other" in drill.stdout.readline()
+        assert "the network splits into" in drill.stdout.readline()
         drill.send_signal(signal.SIGKILL)
     wait_until(lambda: not place.is_well(), "the partition is seen", 3)
     wait_until(place.is_well, "the partition has ended")
