@@ -13,8 +13,9 @@ from rich.text import Text
 from textual.app import App, ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container, Horizontal, VerticalScroll
-from textual.events import Key, Resize
+from textual.events import Event, Key, Paste, Resize
 from textual.message import Message
+from textual.timer import Timer
 from textual.widgets import Input, Static
 
 from raftpi.demo.control import DemoSession
@@ -25,6 +26,7 @@ from raftpi.demo.text import (
     Command,
     Control,
     NodeDisplay,
+    begins_command,
     long_lines,
     parse_line,
     short_lines,
@@ -58,7 +60,7 @@ class Prompt(Input):
             self.text = text
 
     def __init__(self) -> None:
-        super().__init__(id="prompt", placeholder="press / and type: SET temperature 72.5")
+        super().__init__(id="prompt", placeholder="type a command, such as: SET temperature 72.5")
         # Otherwise the first key would replace a text that is already there, such as "drill ".
         self.select_on_focus = False
         self._history: list[str] = []
@@ -329,6 +331,18 @@ class NodePanel(Static):
 MAX_SHOWN_EVENTS = 300
 # On a narrower terminal, the answers are below the events.
 _SIDE_BY_SIDE_COLUMNS = 76
+# These keys are also the first letters of commands: "s" slows a node, but "set" must not. So they
+# wait this long for a second letter.
+SECOND_LETTER_S = 0.4
+_LETTER_ACTIONS = {
+    "k": Action.KILL,
+    "r": Action.RESTART,
+    "p": Action.PARTITION,
+    "h": Action.HEAL,
+    "s": Action.SLOW,
+    "g": Action.ROGUE,
+    "d": Action.DRILL,
+}
 
 
 class DemoScreen(App[None]):
@@ -351,13 +365,6 @@ class DemoScreen(App[None]):
     """
     BINDINGS: ClassVar[list[BindingType]] = [
         *[Binding(str(n), f"select({n})", show=False) for n in range(1, 10)],
-        Binding("k", "control('kill')", show=False),
-        Binding("r", "control('restart')", show=False),
-        Binding("p", "control('partition')", show=False),
-        Binding("h", "control('heal')", show=False),
-        Binding("s", "control('slow')", show=False),
-        Binding("g", "control('rogue')", show=False),
-        Binding("d", "drill", show=False),
         Binding("a", "restart_all", show=False),
         # With priority, these take effect before the next key is handled. Otherwise, the first
         # letters of a pasted line would run actions. `check_action` says when they are valid.
@@ -385,6 +392,8 @@ class DemoScreen(App[None]):
         self._answers = AnswerList()
         self._event_count = 0
         self._width = 80
+        self._waiting_letters = ""
+        self._letter_timer: Timer | None = None
 
     def compose(self) -> ComposeResult:
         yield self._title
@@ -442,6 +451,55 @@ class DemoScreen(App[None]):
 
     # --- Keys ---
 
+    async def on_event(self, event: Event) -> None:
+        """Let a command that is typed or pasted outside the prompt open it."""
+        # Here, because a handler of keys would run only after the keys that follow.
+        if isinstance(event, Key | Paste) and not event.is_forwarded and self.focused is None:
+            if isinstance(event, Paste):
+                self._run_waiting_letters()
+                if self.focused is None:
+                    self._open_prompt("")
+            elif self._take_letter(event.character or ""):
+                return
+        await super().on_event(event)
+
+    def _take_letter(self, character: str) -> bool:
+        """Handle a key outside the prompt. Return False to leave it to the prompt or a binding."""
+        begun = self._waiting_letters + character
+        if self._waiting_letters and character and begins_command(begun):
+            if begun == "dr":  # "drill", or the key d and a drill such as "rogue"
+                self._wait_with(begun)
+            else:
+                self._wait_with("")
+                self._open_prompt(begun)
+            return True
+        self._run_waiting_letters()
+        is_bound = character in self.active_bindings
+        if self.focused is not None or not character.isalpha() or is_bound:
+            return False
+        if character in _LETTER_ACTIONS:
+            self._wait_with(character)
+        else:
+            self._open_prompt(character)
+        return True
+
+    def _wait_with(self, letters: str) -> None:
+        """Let these letters wait for the next one, instead of those that wait now."""
+        if self._letter_timer is not None:
+            self._letter_timer.stop()
+        self._waiting_letters = letters
+        if letters:
+            self._letter_timer = self.set_timer(SECOND_LETTER_S, self._run_waiting_letters)
+
+    def _run_waiting_letters(self) -> None:
+        letters = self._waiting_letters
+        self._wait_with("")
+        action = _LETTER_ACTIONS.get(letters[:1])
+        if action is Action.DRILL:
+            self._open_prompt(f"drill {letters[1:]}")  # the user adds the name of the drill
+        elif action is not None:
+            self._run_action(Control(action=action, node=self._selected))
+
     def action_select(self, node_id: int) -> None:
         """Select the node that the keys refer to."""
         if node_id in self._panels:
@@ -452,18 +510,13 @@ class DemoScreen(App[None]):
         ids = list(self._panels)
         self._select(ids[(ids.index(self._selected) + by) % len(ids)])
 
-    def action_control(self, name: str) -> None:
-        """Run an action on the selected node."""
-        self._run_action(Control(action=Action(name), node=self._selected))
-
     def action_restart_all(self) -> None:
         """Kill all nodes at once and start them again."""
         self._run_action(Control(action=Action.RESTART))
 
-    def action_drill(self) -> None:
-        """Open the prompt with the word "drill". The user adds the name of the drill."""
+    def _open_prompt(self, text: str) -> None:
         prompt = self.query_one(Prompt)
-        prompt.value = "drill "
+        prompt.value = text
         prompt.cursor_position = len(prompt.value)
         self.set_focus(prompt)
 

@@ -71,6 +71,11 @@ USAGE = {
 _ALIASES = {**text_commands.ALIASES, "EXIT": "QUIT", "?": "HELP"}
 
 
+def begins_command(text: str) -> bool:
+    """Return whether the name of a command, or one of its aliases, begins with `text`."""
+    return any(verb.startswith(text.upper()) for verb in (*USAGE, *_ALIASES))
+
+
 def parse_line(line: str) -> Command | None:
     """Return the command in `line`, or None for a blank line.
 

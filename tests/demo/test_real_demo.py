@@ -209,6 +209,9 @@ class Terminal:
 def test_on_a_terminal_q_and_control_c_end_the_demo(home: Path, keys: str) -> None:
     terminal = Terminal(home)
     terminal.until("leads term")
+    if keys == "q":
+        terminal.press("SET mode eco\r\r")  # an empty line leaves the prompt
+        terminal.until("Committed (")
     terminal.press(keys)
     assert terminal.end() == 0
     os.close(terminal.master)

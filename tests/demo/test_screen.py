@@ -5,14 +5,19 @@ import time
 from collections.abc import Awaitable, Callable
 
 import pytest
-from textual.events import Key
+from textual.events import Key, Paste
 from textual.pilot import Pilot
 
-from raftpi.command import Get, Put
-from raftpi.demo.screen import DemoScreen, NodePanel
+from raftpi.chaos.plan import CATALOGUE
+from raftpi.client.text_commands import ALIASES
+from raftpi.command import Delete, Get, Put
+from raftpi.demo.screen import DemoScreen, NodePanel, Prompt
+from raftpi.demo.text import USAGE
 from raftpi.errors import Unavailable
 from raftpi.local_cluster.processes import DaemonDied
 from tests.demo.fakes import FakeSession, make_status
+
+pytestmark = pytest.mark.slow
 
 Act = Callable[[Pilot[None], FakeSession], Awaitable[None]]
 
@@ -114,7 +119,9 @@ def test_a_disconnected_node_is_red_and_offline() -> None:
     run_screen(act, FakeSession())
 
 
-def test_keys_refer_to_the_selected_node() -> None:
+def test_keys_refer_to_the_selected_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("raftpi.demo.screen.SECOND_LETTER_S", 0.01)
+
     async def act(pilot: Pilot[None], demo: FakeSession) -> None:
         await pilot.press("2", "k")
         await until(pilot, "pi2 killed")
@@ -188,6 +195,51 @@ def test_a_pasted_line_goes_into_the_prompt() -> None:
         await until(pilot, "✗ unknown command 'SETkraspg'")
         assert demo.cluster.calls == []
         assert demo.injected == []
+
+    run_screen(act, FakeSession())
+
+
+def test_a_command_needs_no_key_that_opens_the_prompt() -> None:
+    async def act(pilot: Pilot[None], demo: FakeSession) -> None:
+        # s, g and d are also the keys of actions.
+        for line in ("SET mode eco", "set mode eco", "get mode", "del mode"):
+            for character in f"{line}\r\x1b":
+                key = {" ": "space", "\r": "enter", "\x1b": "escape"}.get(character, character)
+                pilot.app.post_message(Key(key, character))
+            await until(pilot, f"> {line}")
+        pilot.app.post_message(Paste("GET pasted"))
+        await until(pilot, "GET pasted")
+        await pilot.press("enter")
+        await until(pilot, "> GET pasted")
+        while len(demo.store.commands) < 5:
+            await pilot.pause(0.01)
+        put = Put(key=b"mode", value=b"eco")
+        reads = Get(key=b"mode"), Get(key=b"pasted")
+        assert demo.store.commands == [put, put, reads[0], Delete(key=b"mode"), reads[1]]
+        assert (demo.injected, demo.drills.plans) == ([], [])
+
+    run_screen(act, FakeSession(), (120, 40))
+
+
+def test_what_is_typed_outside_the_prompt_replaces_its_text(monkeypatch) -> None:
+    monkeypatch.setattr("raftpi.demo.screen.SECOND_LETTER_S", 60)
+    verbs = [verb.lower() for verb in (*USAGE, *ALIASES) if verb != "QUIT"]  # q is a key
+    cases = [(verb, "", verb) for verb in verbs]
+    cases += [(f"d{one.name}", "", f"drill {one.name}") for one in CATALOGUE]
+    cases += [("", "SET b 1", "SET b 1"), ("d", "rogue", "drill rogue")]
+
+    async def act(pilot: Pilot[None], demo: FakeSession) -> None:
+        prompt = pilot.app.query_one(Prompt)
+        for typed, pasted, wanted in cases:
+            for character in typed:
+                pilot.app.post_message(Key(character, character))
+            if pasted:
+                pilot.app.post_message(Paste(pasted))
+            async with asyncio.timeout(10):
+                while prompt.value != wanted:
+                    await asyncio.sleep(0.001)
+            pilot.app.set_focus(None)
+        assert (demo.cluster.calls, demo.injected, demo.drills.plans) == ([], [], [])
 
     run_screen(act, FakeSession())
 
