@@ -41,6 +41,20 @@ def test_the_leader_is_killed_and_another_node_leads(open_dashboard: OpenDashboa
     assert report["state"]["verdict"]["passed"]
 
 
+def test_the_hint_says_how_to_switch_fault_injection_on(open_dashboard: OpenDashboard) -> None:
+    page = open_dashboard().page
+    # All tests share a cluster that allows faults.
+    page.evaluate("""async () => {
+      const { state } = await import('./static/gateway.js');
+      let cluster = state.cluster;
+      Object.defineProperty(state, 'cluster', {
+        get: () => cluster && { ...cluster, chaos: false }, set: (next) => { cluster = next; },
+      });
+    }""")
+    expect(page.get_by_role("button", name="Inject fault")).to_be_disabled()
+    expect(page.get_by_text("raftpi cluster start --chaos")).to_be_visible()
+
+
 def test_without_a_quorum_a_write_is_not_committed(open_dashboard: OpenDashboard) -> None:
     dashboard = open_dashboard()
     dashboard.expect_healthy()

@@ -33,6 +33,11 @@ def test_a_command_in_the_console_is_committed_and_read(open_dashboard: OpenDash
     expect(dashboard.run("GET seen")).to_contain_text("seen = here")
     expect(dashboard.run("SAY hello")).to_have_attribute("data-outcome", "failed")
     dashboard.visit.ignore("400 (Bad Request)")
+    # The newest answer comes into sight, also in a low window.
+    dashboard.page.set_viewport_size({"width": 1400, "height": 600})
+    answer = dashboard.run("DEL seen")
+    expect(answer).to_contain_text("Committed (")
+    expect(answer).to_be_in_viewport(ratio=0.9)
 
 
 def test_the_page_stays_up_to_date_when_the_node_of_its_gateway_dies(

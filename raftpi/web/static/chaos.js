@@ -3,12 +3,15 @@ import { formatCount, help, html, PageElement, request, resourceUrl, state } fro
 
 const PHASES = { before: 'Preparing', fault: 'Fault active', after: 'Recovering', judging: 'Checking the result' };
 const RETRY_MS = 2000;
+const SWITCHED_OFF = html`Fault injection is switched off. On your computer, run <code>raftpi cluster clean</code>, which deletes the data,
+  and <code>raftpi cluster start --chaos</code>. On boards, set <code>raftpi_chaos: true</code> in the inventory,
+  or <code>chaos.enabled = true</code> in raftpi.toml.`;
 
 /** Return why no drill can be started now, or an empty string. */
 function obstacle({ cluster, isDisconnected }) {
   if (isDisconnected) return 'The gateway does not answer.';
   if (!cluster.can.break) return 'Only an admin may inject faults.';
-  return cluster.chaos ? '' : 'Fault injection is switched off on this board. To allow it, set chaos.enabled = true in raftpi.toml.';
+  return cluster.chaos ? '' : SWITCHED_OFF;
 }
 
 const currentTerm = ({ term, nodes }) => ({ term, preVotes: nodes.reduce((sum, node) => sum + node.pre_vote_count, 0) });
@@ -126,18 +129,17 @@ customElements.define('raft-drills', class extends PageElement {
 
   formView() {
     const reason = obstacle(state);
-    return html`<form @submit=${this.start}><fieldset class="drill" ?disabled=${reason}>
-      <p class="notice">${reason}</p>
+    return html`<form class="drill" @submit=${this.start}><p class="notice">${reason}</p><fieldset class="drill" ?disabled=${reason}>
       <fieldset class="drill-kinds" aria-label="Fault" aria-describedby="about">${this.catalogue.map(({ name, title }) => html`
         <label><input type="radio" name="drill" .checked=${name === this.selectedName}
           @change=${() => { this.selectedName = name; this.draw(); }}>${title}</label>`)}</fieldset>
       <p id="about">${this.selected.help}</p>
       ${this.nodeFields()}
-      <label>For <input type="number" name="duration" min="1" max="60" value="5" aria-describedby="help-duration"> seconds</label>
+      <p class="row"><label>For <input type="number" name="duration" min="1" max="60" value="5" aria-describedby="help-duration"> seconds</label>
       ${help('duration', 'At most 60. The fault ends by itself, even if you close this page.')}
       ${this.selected.takes.includes('watchdog') ? html`
         <label><input type="checkbox" name="watchdog" checked aria-describedby="help-watchdog"> Restart killed nodes</label>
-        ${help('watchdog', 'On: a killed node is restarted at once, as systemd does it. Off: it stays down until the time is over.')}` : ''}
+        ${help('watchdog', 'On: a killed node is restarted at once, as systemd does it. Off: it stays down until the time is over.')}` : ''}</p>
       <button class="primary" aria-describedby="help-begin">Inject fault</button>
       ${help('begin', 'Meanwhile, some clients write and read. At the end, every answer that they got is checked.')}
     </fieldset></form>`;

@@ -34,7 +34,7 @@ async function run(command, path = '/client/submit') {
     if (!answer.index) return { ...answer, text: `@ revision ${answer.revision}` }; // a transaction
     return { ...answer, text: `(${answer.acks}/${answer.voters} acks) @ index ${answer.index}${answer.detail ? `: ${answer.detail}` : ''}` };
   } catch ({ outcome, detail }) {
-    return { outcome, text: detail };
+    return { outcome, text: detail?.replace(/^outcome unknown: /, '') };
   }
 }
 
@@ -62,7 +62,10 @@ customElements.define('raft-console', class extends PageElement {
     redraw();
     this.previous = this.previous.then(() => run(command));
     Object.assign(entry, await this.previous);
-    redraw();
+    this.draw();
+    // Unless the user has gone on to another part of the page while the command was pending.
+    const { top, bottom } = this.getBoundingClientRect();
+    if (top < innerHeight && bottom > 0) this.querySelector('.answers li').scrollIntoView({ block: 'nearest' });
   }
 
   submit(event) {
