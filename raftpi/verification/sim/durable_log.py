@@ -82,6 +82,11 @@ class DurableLog:
         """The index of the last entry, or of the snapshot if no entry follows it."""
         return self._base_index + len(self._terms)
 
+    @property
+    def snapshot_index(self) -> int:
+        """The last index of the newest snapshot that the log names, or 0."""
+        return self._snapshot_index
+
     def term_at(self, index: int) -> int:
         """Return the term of the entry at `index`, or 0 if there is none."""
         position = index - self._base_index - 1

@@ -60,6 +60,7 @@ class SimulatedNetwork:
         self._deliver = deliver
         self._lane_free_us: dict[tuple[int, int, bool], int] = {}
         self._protected: tuple[int, ...] = ()
+        self._taken: set[tuple[int, int, NodeMessage]] = set()
 
     @property
     def has_faults(self) -> bool:
@@ -88,6 +89,10 @@ class SimulatedNetwork:
 
     def is_cut(self, source: int, target: int) -> bool:
         return (source, target) in self.blocked
+
+    def take(self, when_us: int, target: int, message: NodeMessage) -> None:
+        """Remove the copy of a message that would arrive at this time. The trace is not told."""
+        self._taken.add((when_us, target, message))
 
     def transmit(self, source: int, send: PeerMessage) -> bool:
         """Send a message; return False if it was dropped before it was sent."""
@@ -137,12 +142,14 @@ class SimulatedNetwork:
         if weather.reordering and rng.happens(weather.reordering):
             when_us += transit_us + rng.between(0, weather.late_us)
         else:
-            when_us = max(when_us, self._lane_free_us.get(lane, 0)) + transit_us
+            when_us = max(when_us, self._lane_free_us.get(lane, now_us)) + transit_us
             self._lane_free_us[lane] = when_us
 
         def arrive() -> None:
-            self._arrive(source, send)
+            if not self._taken or (when_us, send.node_id, send.message) not in self._taken:
+                self._arrive(source, send)
 
+        self._trace.under_way(when_us)
         self._scheduler.at(when_us, arrive)
 
     def _arrive(self, source: int, send: PeerMessage) -> None:

@@ -85,10 +85,13 @@ class Recorder(Trace):
         step, self._step = self._step, None
         # An input that had no effect is left out.
         if step is not None and step.keys() != {"time_us", "node", "event"}:
-            self._recording.add(step)
+            self._add(step)
         for loss in self._losses:
-            self._recording.add(loss)
+            self._add(loss)
         self._losses.clear()
+
+    def _add(self, step: Document) -> None:
+        self._recording.add(step)
 
     # --- what is recorded -------------------------------------------------------------------
 
@@ -149,6 +152,9 @@ class Recorder(Trace):
             found = describe_state(state, self._replicas)
             if is_suspended:
                 found["condition"] = "suspended"
+        self._change(now_us, node_id, found)
+
+    def _change(self, now_us: int, node_id: int, found: Document) -> None:
         changes = self._recording.changes(node_id, found)
         if changes:
             self._step_of(now_us, node_id)["nodes"] = [{"id": node_id} | changes]

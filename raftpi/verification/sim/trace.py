@@ -99,6 +99,9 @@ class Trace:
     def sent(self, now_us: int, source: int, target: int, message: NodeMessage) -> None:
         """Add one copy of a message that is sent."""
 
+    def under_way(self, arrives_us: int) -> None:
+        """Add when the copy that was just sent will reach its target."""
+
     def input(self, now_us: int, node_id: int, text: str) -> None:
         """Add an input of a node that is neither a message nor a fault."""
 
