@@ -5,7 +5,7 @@ tests use the pytest plugin `testing`. All other modules are internal:
 
 - the algorithm: `raft`
 - a replica around it: `node`, with `kv` and `storage`
-- the processes of a board: `daemon`, `web` and `led`, with `transport` and `config`
+- the processes of a board: `daemon`, `web`, `led` and `strip`, with `transport` and `config`
 - the operator's tools: `cli`, with `doctor`, `fsck`, `recovery`, `chaos`, `demo`, `local_cluster`
 - the checks: `verification`
 - used by several of these: `access`, `formats`, `health`, `system`, `text` and `values`

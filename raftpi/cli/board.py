@@ -1,4 +1,4 @@
-"""The commands `node`, `web`, `demo`, `led` and `doctor`, which run another part of raftpi."""
+"""The commands `node`, `web`, `demo`, `led`, `strip` and `doctor`: other parts of raftpi."""
 
 import textwrap
 from importlib import util
@@ -56,6 +56,13 @@ def led(arguments: "Namespace") -> int:
         ) from error
 
     return run(arguments.config, self_test=arguments.self_test)
+
+
+def strip(arguments: "Namespace") -> int:
+    """Control the LED strip until a signal stops it, or run its self-test."""
+    from raftpi.strip.process import run
+
+    return run(Path(arguments.config), self_test=arguments.self_test)
 
 
 def doctor(arguments: "Namespace") -> int:

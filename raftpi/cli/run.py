@@ -42,6 +42,12 @@ def node(arguments: Namespace) -> int:
     return node(arguments)
 
 
+def strip(arguments: Namespace) -> int:
+    from raftpi.cli.board import strip
+
+    return strip(arguments)
+
+
 def web(arguments: Namespace) -> int:
     from raftpi.cli.board import web
 

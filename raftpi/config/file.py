@@ -18,6 +18,7 @@ from raftpi.config.environment import DEFAULT_PATH, has_members, id_of_host, mis
 from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, origin_of, shown
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import Endpoint, parse_endpoint, parse_listen
+from raftpi.health import status_led
 from raftpi.raft.configuration import PROFILES, Timing
 
 # A file for seven members has less than 4 KiB. A larger one than this is a mistake.
@@ -30,6 +31,8 @@ RECOMMENDED_MEMBER_COUNT = 7
 WIRED_VALUE_BYTES = 4 * 1024 * 1024
 
 _PURPOSES = ("peer", "client", "status")
+# dtparam=spi=on takes these GPIO pins, although a strip is connected only to 10.
+_SPI_PINS = range(7, 12)
 
 
 # --- the checked configuration ----------------------------------------------------------------
@@ -153,6 +156,29 @@ class LedSection:
     offline: str
     cut_off: str
 
+    @property
+    def style(self) -> status_led.Style:
+        """The patterns that this section chooses."""
+        names = {
+            status_led.LEADER: self.leader,
+            status_led.MEMBER_SILENT: self.member_silent,
+            status_led.FOLLOWER: self.follower,
+            status_led.LEARNER: self.learner,
+            status_led.ELECTION: self.election,
+            status_led.OFFLINE: self.offline,
+            status_led.CUT_OFF: self.cut_off,
+        }
+        return {state: status_led.Pattern(name) for state, name in names.items()}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StripSection:
+    """The section [strip]. `is_present`: the file has this section, so the board has a strip."""
+
+    device: str
+    brightness_percent: int
+    is_present: bool
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogSection:
@@ -179,6 +205,7 @@ class Config:
     security: SecuritySection
     web: WebSection
     lamp: LedSection
+    strip: StripSection
     log: LogSection
     members: tuple[MemberAddress, ...]
     warnings: tuple[str, ...]
@@ -228,7 +255,8 @@ def check_text(text: str, source: str, environment: Mapping[str, str] | None = N
     if has_valid_members:
         _check_own_id(values["node"], members, problems)
     _check_largest_record(values, problems)
-    _check_pins(values["lamp"], problems)
+    values["strip"]["is_present"] = "strip" in document
+    _check_pins(values["lamp"], values["strip"], problems)
     problems.raise_if_any()
     ordered = sorted((member for _, member in members), key=lambda member: member.id)
     return _build(values, tuple(ordered))
@@ -520,16 +548,18 @@ def _check_largest_record(values: dict[str, dict[str, Any]], problems: Problems)
         )
 
 
-def _check_pins(lamp: dict[str, Any], problems: Problems) -> None:
+def _check_pins(lamp: dict[str, Any], strip: dict[str, Any], problems: Problems) -> None:
     """Check that each GPIO pin is used only once."""
     owners: dict[int, str] = {}
+    if strip["is_present"] and strip.get("device", "").startswith("/dev/spidev0."):
+        owners = dict.fromkeys(_SPI_PINS, "a pin of SPI (GPIO 7 to 11), which [strip] needs")
     for name in ("red", "green", "blue", "buzzer"):
         pin = lamp.get(name, 0)
         if pin in owners:
-            text = f"lamp.{name} {pin} is already used as lamp.{owners[pin]}"
+            text = f"lamp.{name} {pin} is already used as {owners[pin]}"
             problems.add("lamp", name, text)
         elif pin:
-            owners[pin] = name
+            owners[pin] = f"lamp.{name}"
 
 
 def _build(values: dict[str, dict[str, Any]], members: tuple[MemberAddress, ...]) -> Config:
@@ -566,6 +596,7 @@ def _build(values: dict[str, dict[str, Any]], members: tuple[MemberAddress, ...]
             **{name: Path(text) if text else None for name, text in values["web"].items()},
         ),
         lamp=LedSection(**values["lamp"]),
+        strip=StripSection(**values["strip"]),
         log=LogSection(**values["log"]),
         members=members,
         warnings=(

@@ -492,6 +492,22 @@ KEYS: tuple[ConfigKey, ...] = (
     *_WEB_KEYS,
     *_LAMP_KEYS,
     ConfigKey(
+        section="strip",
+        name="device",
+        kind=ValueType.PATH,
+        default="/dev/spidev0.0",
+        doc="SPI device of the strip",
+    ),
+    ConfigKey(
+        section="strip",
+        name="brightness_percent",
+        kind=ValueType.WHOLE,
+        minimum=1,
+        maximum=100,
+        default=25,
+        doc="brightness of the pixels",
+    ),
+    ConfigKey(
         section="log",
         name="level",
         kind=ValueType.CHOICE,

@@ -10,8 +10,8 @@ from dataclasses import dataclass, fields, replace
 
 from raftpi.config.file import Config, MemberAddress
 
-# The daemon does not use the first two. What is in [cluster] has been stored in the cluster.
-_NOT_COMPARED = ("web", "lamp", "cluster", "members", "backup", "warnings")
+# The daemon does not use the first three. What is in [cluster] has been stored in the cluster.
+_NOT_COMPARED = ("web", "lamp", "strip", "cluster", "members", "backup", "warnings")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -32,6 +32,7 @@ from raftpi.doctor.network import (
     worst_delay_us,
 )
 from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
+from raftpi.doctor.strip import check_strip
 from raftpi.formats.units import shown_duration
 from raftpi.raft.configuration import PROFILES, Timing
 
@@ -68,6 +69,7 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
     results += [check_clock(board), *check_wifi(board, network.interfaces), check_power(board)]
     results += [check_watchdog(board), check_journal(board), check_gpio(board)]
     if config is not None:
+        results += check_strip(config, config_path, board)
         results += check_keys(config, config_path, board)
         results += check_host_names(config, board)
         results += judge_peers(config, network.reached)

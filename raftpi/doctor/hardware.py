@@ -62,7 +62,7 @@ def check_gpio(board: HostSystem) -> CheckResult:
         chips = [f"gpiochip{number}"] if is_header else chips
     except OSError:
         is_header = None
-    groups = _groups(board.read("etc/group") or "")
+    groups = groups_of(board.read("etc/group") or "")
     chip_gid = -1
     if chips and board.exists(f"dev/{chips[0]}"):
         chip_gid = (board.root / "dev" / chips[0]).stat().st_gid
@@ -138,7 +138,7 @@ def judge_gpio(
     return ok(GPIO_NAME, f"{chips[0]}; gpiozero and lgpio are installed")
 
 
-def _groups(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
+def groups_of(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
     """Return (gid, members) of each group in the text of /etc/group, see group(5)."""
     groups: dict[str, tuple[int, tuple[str, ...]]] = {}
     for line in text.splitlines():

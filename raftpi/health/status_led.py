@@ -90,7 +90,9 @@ def with_style(led: LedState, style: Style) -> LedState:
     return led if pattern is None else LedState(color=led.color, pattern=pattern)
 
 
-def led_state(status: NodeStatus | None, *, age_us: int, connected: bool) -> LedState:
+def led_state(
+    status: NodeStatus | None, *, age_us: int, connected: bool, hung_after_us: int = HUNG_AFTER_US
+) -> LedState:
     """Return what the LED shows for a node that published `status` `age_us` ago.
 
     `status` is None before the first one was received. `connected` says whether the connection
@@ -98,7 +100,7 @@ def led_state(status: NodeStatus | None, *, age_us: int, connected: bool) -> Led
     expires, even if no newer status arrives. A leader without a lease has not committed an entry
     in its term yet, or has lost its quorum: it is yellow, as in an election.
     """
-    if status is None or not connected or age_us > HUNG_AFTER_US:
+    if status is None or not connected or age_us > hung_after_us:
         return OFFLINE
     if status.condition == Condition.STOPPING.value:
         return OFFLINE

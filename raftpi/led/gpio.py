@@ -13,17 +13,8 @@ from gpiozero import RGBLED
 from raftpi.config.file import LedSection
 from raftpi.errors import ConfigurationError, StorageFailure, UsageError
 from raftpi.health.status_led import (
-    CUT_OFF,
-    ELECTION,
-    FOLLOWER,
-    LEADER,
-    LEARNER,
-    MEMBER_SILENT,
-    OFFLINE,
     LedState,
-    Pattern,
     Rgb,
-    Style,
     next_change_us,
     rgb_at,
 )
@@ -174,19 +165,6 @@ def open_buzzer(section: LedSection, pin_factory: Any = None) -> Buzzer:
     except Exception as error:  # as above
         raise StorageFailure(_explain(error, section)) from error
     return Buzzer(lambda on: device.on() if on else device.off())
-
-
-def configured_style(section: LedSection) -> Style:
-    """Return the patterns that raftpi.toml chooses."""
-    return {
-        LEADER: Pattern(section.leader),
-        MEMBER_SILENT: Pattern(section.member_silent),
-        FOLLOWER: Pattern(section.follower),
-        LEARNER: Pattern(section.learner),
-        ELECTION: Pattern(section.election),
-        OFFLINE: Pattern(section.offline),
-        CUT_OFF: Pattern(section.cut_off),
-    }
 
 
 def set_defaults(environment: MutableMapping[str, str]) -> None:

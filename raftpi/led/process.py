@@ -253,7 +253,7 @@ def _run_service(config: Config) -> int:
         node_id=config.node.id,
         driver=gpio.open_led(config.lamp, factory),
         buzzer=gpio.open_buzzer(config.lamp, factory),
-        style=gpio.configured_style(config.lamp),
+        style=config.lamp.style,
         clock_us=clock.now_us,
         progress=open_watchdog(os.environ, os.getpid()),
     )
@@ -330,7 +330,7 @@ def _run_self_test(config: Config) -> int:
     try:
         show_steps(
             driver,
-            self_test_steps(config.lamp, gpio.configured_style(config.lamp)),
+            self_test_steps(config.lamp, config.lamp.style),
             report=lambda text: print(text, flush=True),
             clock_us=clock.now_us,
             sleep_us=lambda duration_us: time.sleep(max(0, duration_us) / 1_000_000),

@@ -50,7 +50,7 @@ def completed(shell: str, *words: str) -> list[str]:
 @pytest.mark.parametrize(
     ("words", "found"),
     [
-        (("st",), ["status"]),
+        (("st",), ["status", "strip"]),
         (("cluster", "st"), ["start", "status", "stop"]),
         (("--dir", "cluster", "cluster", "k"), ["kill"]),
         (("cluster", "--dir", "x", "k"), ["kill"]),

@@ -58,6 +58,7 @@ DENIED_COMMANDS = [("watch in/", READERS), ("chaos partition --for 1", ADMIN)]
 # They work on this computer or on a board, or only ask for the members and their status.
 OTHER_COMMANDS = {
     *("demo", "cluster", "node", "web", "discover", "fsck", "rejoin", "recover", "led", "doctor"),
+    "strip",
     *("keys", "web-token", "sim", "search", "help", "version", "completion"),
     *("ready", "kubernetes"),
 }

@@ -42,7 +42,9 @@ def test_new_nodes_and_other_addresses_are_used_at_once() -> None:
 
 def test_changes_that_need_a_restart_are_named_and_not_used() -> None:
     running = config(1, 2)
-    new = config(1, 2, more="[storage]\nscrub_pass_s = 7\n[web]\n[lamp]\nred = 5", pi1="127.0.0.9")
+    new = config(
+        1, 2, more="[storage]\nscrub_pass_s = 7\n[web]\n[strip]\n[lamp]\nred = 5", pi1="127.0.0.9"
+    )
     found = reload(running, new, 1, 2)
     assert found.config == running
     assert found.restart == ("[storage]", "the [[member]] of this board")

@@ -84,7 +84,8 @@ code 10 means a mistake in the file itself.
 raftpi`, on every board. Nothing is interrupted |
 | the addresses of this board itself; all other sections | `sudo systemctl restart raftpi`, one \
 board after the other |
-| `[lamp]`, `[web]` | `sudo systemctl restart raftpi-led` or `raftpi-web` |
+| `[lamp]`, `[web]`, `[strip]` | `sudo systemctl restart raftpi-led`, `raftpi-web` or \
+`raftpi-strip` |
 
 A reload names in the journal what needs a restart, or a mistake in the file. After a mistake it \
 changes nothing. A board whose `[[member]]` is gone stays connected \
@@ -128,6 +129,7 @@ SECTION_NOTES = {
     "[cluster]": "These values are stored when the cluster is created, and must then be the same "
     "on every board. Later changes in the file are ignored, with a warning in the journal.",
     "[lamp]": f"The [status LED](OPERATIONS.md#status-led). A pattern is {PATTERNS}.",
+    "[strip]": "The [LED strip](../HARDWARE_SETUP.md#led-strip), with the patterns of `[lamp]`.",
     "[[member]]": "One table for each board, the same in every file. To add or remove a board "
     "later, see [OPERATIONS.md](OPERATIONS.md#boards).\n\n"
     "The host in an address is an IP address or a host name. The nodes follow a name to its new "

@@ -221,7 +221,7 @@ def section(text: str = "") -> LedSection:
 
 
 def test_the_configuration_chooses_the_patterns() -> None:
-    style = gpio.configured_style(section('offline = "blipping"\ncut_off = "flickering"'))
+    style = section('offline = "blipping"\ncut_off = "flickering"').style
     assert style[OFFLINE] is Pattern.BLIPPING
     assert style[MEMBER_SILENT] is Pattern.WINKING_TWICE
     assert style[CUT_OFF] is Pattern.FLICKERING

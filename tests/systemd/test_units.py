@@ -17,6 +17,8 @@ from tests.systemd.unit_file import (
     GATEWAY,
     HEATER,
     LAMP,
+    STRIP,
+    STRIP_SYSUSERS,
     SYSUSERS,
     TMPFILES,
     Unit,
@@ -53,7 +55,7 @@ def gateway() -> Unit:
     return read_unit(GATEWAY)
 
 
-@pytest.fixture(params=[DAEMON, LAMP, GATEWAY], ids=["daemon", "lamp", "gateway"])
+@pytest.fixture(params=[DAEMON, LAMP, STRIP, GATEWAY], ids=["daemon", "lamp", "strip", "gateway"])
 def unit(request: pytest.FixtureRequest) -> Unit:
     return read_unit(request.param)
 
@@ -93,9 +95,10 @@ def test_the_led_service_is_restarted_unless_it_is_misconfigured(lamp: Unit) -> 
     assert lamp.words("RestartPreventExitStatus") == codes(kinds)
 
 
-def test_the_gateway_is_not_restarted_if_something_is_missing(gateway: Unit) -> None:
+def test_gateway_and_strip_are_not_restarted_if_something_is_missing(gateway: Unit) -> None:
     kinds: set[type[RaftpiError]] = {errors.UsageError, errors.ConfigurationError}
-    assert gateway.words("RestartPreventExitStatus") == codes(kinds | {errors.KeyProblem})
+    for unit in (gateway, read_unit(STRIP)):
+        assert unit.words("RestartPreventExitStatus") == codes(kinds | {errors.KeyProblem})
 
 
 def test_systemd_never_gives_up_restarting(unit: Unit) -> None:
@@ -251,6 +254,23 @@ def test_the_gpio_library_writes_to_a_writable_directory(lamp: Unit) -> None:
 def test_the_led_service_can_access_only_the_gpio_chips(lamp: Unit) -> None:
     assert lamp.one("DevicePolicy") == "closed"
     assert lamp.all("DeviceAllow") == ["char-gpiochip rw"]
+
+
+def test_the_strip_service_has_only_spi_and_its_own_key(lamp: Unit) -> None:
+    strip = read_unit(STRIP)
+    assert (strip.one("DevicePolicy"), strip.one("DeviceAllow")) == ("closed", "char-spi rw")
+    for key in ("Wants", "After"):
+        assert strip.words(key, "Unit") == {"modprobe@spidev.service"}
+    assert strip.all("InaccessiblePaths") == lamp.all("InaccessiblePaths")
+    assert strip.one("Group") == strip.one("User")
+    assert [fields[:3] for fields in table(STRIP_SYSUSERS)] == [
+        ["g", strip.one("SupplementaryGroups"), "-"],
+        ["u", strip.one("User"), "-"],
+    ]
+
+
+def test_the_strip_service_is_stopped_at_a_shutdown() -> None:
+    assert read_unit(STRIP).all("DefaultDependencies", "Unit") == []
 
 
 def test_libzmq_has_the_permissions_that_it_needs(unit: Unit, daemon: Unit) -> None:

@@ -6,12 +6,14 @@ from pathlib import Path
 UNITS = Path(__file__).parents[2] / "systemd"
 DAEMON = UNITS / "raftpi.service"
 LAMP = UNITS / "raftpi-led.service"
+STRIP = UNITS / "raftpi-strip.service"
 GATEWAY = UNITS / "raftpi-web.service"
 BACKUP = UNITS / "raftpi-backup.service"
 BACKUP_TIMER = UNITS / "raftpi-backup.timer"
 HEATER = UNITS.parent / "examples" / "heater" / "heater.service"
 MQTT = UNITS.parent / "examples" / "mqtt" / "raftpi-mqtt.service"
 SYSUSERS = UNITS / "raftpi.sysusers"
+STRIP_SYSUSERS = UNITS / "raftpi-strip.sysusers"
 TMPFILES = UNITS / "raftpi.tmpfiles"
 
 

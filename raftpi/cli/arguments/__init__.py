@@ -117,6 +117,7 @@ MODULES = {
     "recover": _data_directories,
     "identify": _cluster,
     "led": _board,
+    "strip": _board,
     "doctor": _board,
     "ready": _board,
     "keys": _access,

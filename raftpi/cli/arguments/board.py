@@ -37,6 +37,17 @@ def add_led(commands: Commands) -> None:
     )
 
 
+def add_strip(commands: Commands) -> None:
+    text = "show the whole cluster on an LED strip (started by systemd)"
+    strip = bare_command(commands, "strip", text, "sudo raftpi strip --self-test", run.strip)
+    add_board_config(strip)
+    strip.add_argument(
+        "--self-test",
+        action="store_true",
+        help="show each colour on each pixel once, and print their names",
+    )
+
+
 def add_doctor(commands: Commands) -> None:
     text = "check this board and its configuration, and suggest improvements"
     doctor = bare_command(commands, "doctor", text, "sudo raftpi doctor", run.doctor)
@@ -65,6 +76,7 @@ COMMANDS = {
     "node": add_node,
     "web": add_web,
     "led": add_led,
+    "strip": add_strip,
     "doctor": add_doctor,
     "ready": add_ready,
 }
