@@ -24,6 +24,8 @@ raftpi:
       # The healthy board with the highest priority becomes the leader, also after a failure. Omit
       # this line if all boards are equally fast.
       raftpi_priority: 10
+      # An LED strip on this board shows the whole cluster.
+      # raftpi_strip: true
 
     # Two Pi Zero 2 W with Wi-Fi.
     zero1:

@@ -68,7 +68,7 @@ def test_ansible_lint_finds_nothing(ansible: Run) -> None:
 
 @pytest.mark.slow
 @pytest.mark.limit_s(600)
-@pytest.mark.parametrize("name", [name for name in NAMES if "inventory" not in name])
-def test_the_syntax_is_valid(ansible: Run, name: str) -> None:
-    done = ansible("ansible-playbook", "--syntax-check", "-i", "inventory.example.yml", name)
+def test_the_syntax_is_valid(ansible: Run) -> None:
+    names = [name for name in NAMES if "inventory" not in name]
+    done = ansible("ansible-playbook", "--syntax-check", "-i", "inventory.example.yml", *names)
     assert done.returncode == 0, done.stderr

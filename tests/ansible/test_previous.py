@@ -23,7 +23,7 @@ def board(tmp_path: Path) -> Path:
 
 def change(board: Path, name: str) -> None:
     (board / LINK).unlink()
-    (board / LINK).symlink_to(f"/opt/raftpi/releases/{name}")
+    (board / LINK).symlink_to(board / name)
     (board / SETTINGS).write_text(name)
 
 
@@ -37,6 +37,21 @@ def test_the_old_release_and_settings_come_back(board: Path) -> None:
     previous.restore(board)
     assert content(board) == ("old", "old")
     assert not (board / previous.KEPT).exists()
+
+
+@pytest.mark.parametrize(("kept", "failed"), [("old", "new"), ("new", "old")])
+def test_a_power_cut_never_leaves_new_settings_to_the_old_release(board, monkeypatch, kept, failed):
+    for name, code in (("old", 10), ("new", 0)):
+        (board / name).mkdir()
+        check = f"import sys; sys.exit({code} if open(sys.argv[3]).read() == 'new' else 0)"
+        (board / name / "raftpi.py").write_text(check)
+    change(board, kept)
+    previous.keep(board)
+    change(board, failed)
+    states, replace = [], Path.replace
+    monkeypatch.setattr(Path, "replace", lambda *p: (replace(*p), states.append(content(board))))
+    previous.restore(board)
+    assert states == [("new", "old"), (kept, kept)]
 
 
 def test_after_an_interrupted_run_the_last_settings_that_worked_come_back(board: Path) -> None:

@@ -82,6 +82,15 @@ def test_a_service_that_was_started_with_other_settings_is_restarted() -> None:
     assert state.changes(now, now, {}, ["daemon", "web"]) == ["daemon", "web"]
 
 
+def test_a_strip_restarts_nothing_else_and_a_board_without_one_has_no_such_state() -> None:
+    services, without = [*SERVICES, "strip"], states()
+    with_strip = states("[web]", "[strip]\n[web]")
+    assert "strip" not in without
+    assert state.changes(without, without, without, services) == []
+    assert state.changes(with_strip, without, without, services) == ["strip"]
+    assert state.changes(without, with_strip, with_strip, services) == ["strip"]
+
+
 def test_a_parsed_file_has_the_same_state_as_its_text() -> None:
     import tomllib
 

@@ -68,6 +68,15 @@ def test_the_units_of_raftpi_are_hashed(tmp_path: Path) -> None:
     assert sorted(survey.file_hashes(tmp_path)) == ["ansible.conf", "raftpi.service"]
 
 
+def test_only_the_users_lines_count_as_an_own_core_clock(tmp_path: Path) -> None:
+    config = tmp_path / "config.txt"
+    assert not survey.strip(tmp_path, config)["has_own_clock"]
+    ours = "#core_freq=1\n# BEGIN raftpi's strip\ncore_freq=250\n# END raftpi's strip\n"
+    for users, is_own in (("", False), ("core_freq_min=400", True), ("gpu_freq=600\r\n", True)):
+        config.write_text(ours + users)
+        assert survey.strip(tmp_path, config)["has_own_clock"] == is_own
+
+
 def test_all_units_are_reported_even_without_systemd(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(survey, "output", lambda *_: "")
     assert survey.read_units()["raftpi.service"]["ActiveState"] == ""

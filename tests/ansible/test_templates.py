@@ -139,3 +139,45 @@ def test_a_dashboard_for_the_network_needs_tokens(
     assert load_config(str(path)).members[1].web == "https://192.168.1.12:8000"
     # The daemon reads only what comes before [lamp], so a change of [web] must not restart it.
     assert path.read_text().index("[lamp]") < path.read_text().index("[web]")
+
+
+def test_new_settings_are_written_only_when_a_release_that_knows_them_is_selected(
+    ansible, tmp_path
+):
+    # The real tasks, without owner. A copy of the file is made where the link changes.
+    tasks = (ROLE / "tasks/switch_release.yml").read_text().split("\n\n")
+    file = tmp_path / "{{ inventory_hostname }}"
+    copy = f"- ansible.builtin.command: cp {file} {file}.before"
+    tasks = [copy if "dest: /opt/raftpi/current" in task else task for task in tasks]
+    text = "\n".join(task for task in tasks if task == copy or "template: " in task)
+    text = re.sub(r"\n +(owner|group): .*", "", text)
+    text = text.replace("/etc/raftpi/raftpi.toml", str(file)).replace(
+        "src: ", f"src: {ROLE}/templates/"
+    )
+    current = f"sh {tmp_path}/current {file} {{{{ old_code }}}}"
+    (tmp_path / "current").write_text('test -e "$1.before" || exit "$2"')
+    (tmp_path / "tasks.yml").write_text(text.replace("/usr/local/bin/raftpi", current))
+    playbook = tmp_path / "play.yml"
+    first_tasks = (HERE / "render.yml").read_text().partition("    - name: Render\n")[0]
+    playbook.write_text(f"{first_tasks}    - ansible.builtin.import_tasks: tasks.yml\n")
+    # The exit codes of `raftpi node --check`, of the old and of the new release.
+    codes = {"unknown": (10, 0), "known": (12, 12), "first": (1, 0), "wrong": (10, 10)}
+    hosts = {
+        name: {"raftpi_id": n, "old_code": old, "new_code": new}
+        for n, (name, (old, new)) in enumerate(codes.items(), 1)
+    }
+    for name in hosts:
+        (tmp_path / name).write_text("")
+    (tmp_path / "hosts.yml").write_text(json.dumps({"raftpi": {"hosts": hosts}}))
+    wheel = tmp_path / "raftpi-9.9-py3-none-any.whl"
+    wheel.write_bytes(b"")
+    given = {"role_directory": str(ROLE), "raftpi_wheel": str(wheel), "raftpi_has_strip": True}
+    given["raftpi_new_command"] = f"sh {tmp_path}/current never {{{{ new_code }}}}"
+    done = ansible(
+        "ansible-playbook", "-i", tmp_path / "hosts.yml", "-e", json.dumps(given), playbook
+    )
+    assert re.findall(r"(\w+) +: .* failed=1", done.stdout) == ["wrong"], done.stdout + done.stderr
+    written = sorted(
+        p.name for p in tmp_path.glob("*") if p.is_file() and "[strip]" in p.read_text()
+    )
+    assert written == ["first", "first.before", "known", "known.before", "unknown"]

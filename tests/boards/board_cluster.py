@@ -1,7 +1,7 @@
 """A cluster on three virtual boards, and what the tests do with it and measure."""
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.boards.background import running
@@ -10,12 +10,13 @@ from tests.boards.bench.bench import Bench
 from tests.boards.bench.board import Board
 from tests.boards.bench.waiting import WaitTimeout, wait_until
 from tests.boards.clock import now_us
-from tests.boards.deployment import RECORD, Deployment
+from tests.boards.deployment import RECORD, STRIP_BOARD, STRIP_DEVICE, Deployment
 from tests.boards.led_history import BLUE, GREEN, LedHistory
 from tests.boards.measurements import Measurements
 from tests.boards.services import DAEMON, LED_SERVICE
 from tests.boards.status_polls import StatusPoll, read_polls
 from tests.boards.writer_run import WriterRun
+from tests.strip.pipe_strip import PipeStrip
 
 HEALTHY_LIMIT_S = 40
 # Only the end of the growing file is read, because the tests wait for new polls.
@@ -101,6 +102,25 @@ class BoardCluster:
         except WaitTimeout as late:
             raise WaitTimeout(f"{late}; it shows {found[0].pattern_at(now_us())}") from late
         return found[0]
+
+    # --- the strip ---
+
+    @contextmanager
+    def strip(self) -> Iterator[PipeStrip]:
+        """Read the frames of the strip. At the end, check that none had two blue pixels."""
+        with closing(PipeStrip(self.board(STRIP_BOARD).path(STRIP_DEVICE))) as strip:
+            yield strip
+        assert strip.most_blue_pixels() <= 1
+
+    def strip_colors(self, leader: int, pulled: int = 0) -> str:
+        """Return a pattern for the frames with this leader, while one board may have no cable."""
+        colors = dict.fromkeys(self.bench.numbers(), "green") | {leader: "blue"}
+        if pulled == STRIP_BOARD:
+            # Its own pixel blinks yellow, and later red.
+            colors = dict.fromkeys(colors, "red") | {pulled: "(yellow|red|dark)"}
+        elif pulled:
+            colors[pulled] = "red"
+        return " ".join(colors.values())
 
     # --- statuses ---
 

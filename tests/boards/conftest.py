@@ -66,6 +66,7 @@ def cluster(
     directory = tmp_path_factory.mktemp("cluster")
     deployment = Deployment(bench, directory)
     deployment.add_sensor()
+    deployment.add_strip()
     cluster = BoardCluster(bench, deployment, directory)
     pytestconfig.stash[CLUSTER] = cluster
     for board in bench.boards():

@@ -28,6 +28,10 @@ RECORD = f"{RECORD_DIRECTORY}/changes"
 # The unit of the LED service forbids all writing. Here it must write the record.
 DROP_IN = "/etc/systemd/system/raftpi-led.service.d/recording-pins.conf"
 DROP_IN_TEXT = f"[Service]\nReadWritePaths={RECORD_DIRECTORY}\n"
+# A FIFO stands in for the SPI device. The unit of the strip needs no change for it.
+STRIP_BOARD = 1
+STRIP_DEVICE = "/var/lib/strip.fifo"
+STRIP_VARIABLES = {"raftpi_strip": True, "raftpi_strip_settings": {"device": STRIP_DEVICE}}
 
 
 def _new_key(path: Path) -> str:
@@ -85,6 +89,13 @@ class Deployment:
         self.tokens["limited"] = add_token(tokens, "sensor", "limited", **rights)
         self._variables["raftpi_web_settings"] = {"origins": [ORIGIN]}
         self.write_inventory(self._boards)
+
+    def add_strip(self) -> None:
+        """Give one board of the first inventory a strip."""
+        Board(STRIP_BOARD).run("mkfifo", "--mode=666", STRIP_DEVICE)
+        self.write_inventory(
+            self._boards | {STRIP_BOARD: self._boards[STRIP_BOARD] | STRIP_VARIABLES}
+        )
 
     def use_wheel(self, wheel: Path) -> None:
         """Let the next inventory name another wheel."""

@@ -9,6 +9,7 @@ from tests.boards.clock import now_us
 
 DAEMON = "raftpi.service"
 LED_SERVICE = "raftpi-led.service"
+STRIP_SERVICE = "raftpi-strip.service"
 GATEWAY = "raftpi-web.service"
 
 

@@ -11,6 +11,7 @@ from tests.boards.clock import now_us
 from tests.boards.led_history import GREEN, RED_BLINKING
 from tests.boards.status_polls import caught_up_at_us
 from tests.boards.writer_run import WriterRun
+from tests.strip.pipe_strip import PipeStrip
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
@@ -19,6 +20,7 @@ WRITES_AGAIN_LIMIT_MS = 400
 # The longest one with `wired` timing.
 ELECTION_TIMEOUT_MS = 300
 BACK_LIMIT_MS = 2000
+STRIP_LIMIT_MS = 1000
 TIMEOUT_S = 15
 
 
@@ -32,15 +34,17 @@ class Pull:
     both_blue_ms: float
     green_ms: float
     caught_up_ms: float
+    strip_ms: float
+    strip_back_ms: float
 
 
 def test_the_cluster_works_when_the_leaders_cable_is_disconnected(
     cluster: BoardCluster, leader: int
 ) -> None:
     pulls: list[Pull] = []
-    with cluster.writing() as writing:
+    with cluster.writing() as writing, cluster.strip() as strip:
         for _ in range(PULL_COUNT):
-            pulls.append(pull_and_plug(cluster, writing, leader))
+            pulls.append(pull_and_plug(cluster, writing, strip, leader))
             leader = cluster.wait_until_healthy()
     writing.assert_no_write_lost()
     rows = [
@@ -60,10 +64,16 @@ def test_the_cluster_works_when_the_leaders_cable_is_disconnected(
             "  two LEDs blue at the same time", [pull.both_blue_ms for pull in pulls]
         ),
         cluster.table.add(
+            "  the strip shows it", [pull.strip_ms for pull in pulls], limit=STRIP_LIMIT_MS
+        ),
+        cluster.table.add(
             "connected again: LED green", [pull.green_ms for pull in pulls], limit=BACK_LIMIT_MS
         ),
         cluster.table.add(
             "  caught up", [pull.caught_up_ms for pull in pulls], limit=BACK_LIMIT_MS
+        ),
+        cluster.table.add(
+            "  the strip shows it", [pull.strip_back_ms for pull in pulls], limit=BACK_LIMIT_MS
         ),
     ]
     assert [row.what for row in rows if not row.is_within_limit] == []
@@ -96,8 +106,9 @@ def test_a_board_without_the_two_others_confirms_no_write(
     writing.assert_no_write_lost()
 
 
-def pull_and_plug(cluster: BoardCluster, writing: WriterRun, leader: int) -> Pull:
+def pull_and_plug(cluster: BoardCluster, writing: WriterRun, strip: PipeStrip, leader: int) -> Pull:
     """Disconnect the leader's cable until its LED shows that, then connect it again."""
+    strip.wait_for(cluster.strip_colors(leader))
     pulled_us = now_us()
     network.pull(leader)
     writing.wait_for_progress()
@@ -106,8 +117,9 @@ def pull_and_plug(cluster: BoardCluster, writing: WriterRun, leader: int) -> Pul
     led = cluster.wait_for_led(leader, RED_BLINKING, TIMEOUT_S)
     left_us = led.left("blue", pulled_us)
     assert left_us is not None
-    blues = [cluster.led(number).first("blue", pulled_us) for number in cluster.followers(leader)]
-    new_blue_us = min(blue for blue in blues if blue is not None)
+    blues = [(cluster.led(n).first("blue", pulled_us), n) for n in cluster.followers(leader)]
+    new_blue_us, successor = min(blue for blue in blues if blue[0] is not None)
+    strip_us = strip.wait_for(cluster.strip_colors(successor, pulled=leader), pulled_us)
     plugged_us = now_us()
     network.plug(leader)
     led = cluster.wait_for_led(leader, GREEN, TIMEOUT_S)
@@ -120,6 +132,7 @@ def pull_and_plug(cluster: BoardCluster, writing: WriterRun, leader: int) -> Pul
     wait_until(caught_up, f"pi{leader} has caught up", TIMEOUT_S)
     back_us = caught_up_at_us(cluster.polls(), leader, plugged_us)
     assert back_us is not None
+    strip_back_us = strip.wait_for(cluster.strip_colors(cluster.wait_until_healthy()), plugged_us)
     return Pull(
         writes_again_ms=(gap.to_us - pulled_us) / 1000,
         leaves_blue_ms=(left_us - pulled_us) / 1000,
@@ -127,4 +140,6 @@ def pull_and_plug(cluster: BoardCluster, writing: WriterRun, leader: int) -> Pul
         both_blue_ms=max(0, left_us - new_blue_us) / 1000,
         green_ms=(green_us - plugged_us) / 1000,
         caught_up_ms=(back_us - plugged_us) / 1000,
+        strip_ms=(strip_us - pulled_us) / 1000,
+        strip_back_ms=(strip_back_us - plugged_us) / 1000,
     )

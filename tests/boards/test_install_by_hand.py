@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
@@ -12,7 +13,9 @@ from tests.boards.bench import image
 from tests.boards.bench.bench import Bench
 from tests.boards.bench.board import Board
 from tests.boards.bench.waiting import wait_until
+from tests.boards.deployment import STRIP_DEVICE
 from tests.docs.blocks import blocks
+from tests.strip.pipe_strip import PipeStrip
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
@@ -75,6 +78,28 @@ def install(board: Board) -> None:
     as_anna(board, start)
 
 
+def add_and_remove_a_strip(board: Board) -> None:
+    board.run("mkfifo", "--mode=666", STRIP_DEVICE)
+    files = []
+    for name in ("raftpi-strip.sysusers", "raftpi-strip.rules"):
+        files += re.findall(r"install this file as (.*)\.", (ROOT / "systemd" / name).read_text())
+        as_anna(board, f"sudo install -D -m 644 repository/systemd/{name} {files[-1]}")
+    (new_key,) = re.findall(r"`(sudo raftpi keys new \S+strip[^`]+)`", (ROOT / GUIDE).read_text())
+    public = json.loads(as_anna(board, f"sudo systemd-sysusers\n{new_key} --json"))["public"]
+    board.path("/etc/raftpi/rights.toml").write_text(
+        f'[[client]]\nname = "strip"\npublic = "{public}"\nread = ["raftpi-strip/"]\n'
+    )
+    as_anna(board, "sudo systemctl reload raftpi")
+    with board.path("/etc/raftpi/raftpi.toml").open("a") as config:
+        config.write(f'[strip]\ndevice = "{STRIP_DEVICE}"\n')
+    (last_step,) = [each for each in findings(board).values() if each["verdict"] == "problem"]
+    with closing(PipeStrip(board.path(STRIP_DEVICE))) as strip:
+        as_anna(board, last_step["remedy"].partition(";")[0])
+        strip.wait_for("blue")
+        as_anna(board, "sudo systemctl disable --now raftpi-strip")
+    as_anna(board, f"sudo userdel raftpi-strip\nsudo rm {' '.join(files)}")
+
+
 def test_install_use_and_uninstall(board: Board) -> None:
     install(board)
     units = {path.name for path in board.path("/etc/systemd/system").iterdir()}
@@ -83,6 +108,7 @@ def test_install_use_and_uninstall(board: Board) -> None:
         "raftpi.service",
         "raftpi-led.service",
         "raftpi-web.service",
+        "raftpi-strip.service",
         "raftpi-backup.service",
         "raftpi-backup.timer",
     }
@@ -102,6 +128,8 @@ def test_install_use_and_uninstall(board: Board) -> None:
     (keep_journal,) = blocks(OPERATIONS, "sh", "Storage=persistent")
     as_anna(board, keep_journal)
     wait_until(lambda: findings(board)["journal"]["text"].startswith("on the disk"), "it has moved")
+
+    add_and_remove_a_strip(board)
 
     (uninstall,) = blocks(OPERATIONS, "sh", "userdel")
     as_anna(board, uninstall)

@@ -21,9 +21,13 @@ def test_writes_continue_when_the_name_of_an_unplugged_board_vanishes(
     config = cluster.board(leader).path("/etc/raftpi/raftpi.toml").read_text()
     assert f'peer = "tcp://{names.board_host(leader)}:7101"' in config
     gaps_ms = []
-    with names.only_from_server(cluster.bench.boards()), cluster.writing() as writing:
+    with (
+        names.only_from_server(cluster.bench.boards()),
+        cluster.writing() as writing,
+        cluster.strip() as strip,
+    ):
         for _ in range(PULL_COUNT):
-            gaps_ms.append(pull_and_plug(cluster, writing, leader).writes_again_ms)
+            gaps_ms.append(pull_and_plug(cluster, writing, strip, leader).writes_again_ms)
             leader = cluster.wait_until_healthy()
         follower = cluster.followers(leader)[0]
         pulled_us = now_us()

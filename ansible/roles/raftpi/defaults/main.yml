@@ -70,6 +70,12 @@ raftpi_lamp_environment: {}
 # Make the LED red from power-on, with /boot/firmware/config.txt if it exists.
 raftpi_boot_lamp: "{{ raftpi_lamp }}"
 
+# --- the LED strip ---
+# Whether this board has a WS2812B strip on GPIO10, which shows the whole cluster. Set it under a host.
+raftpi_strip: false
+# The section [strip] of raftpi.toml: {brightness_percent: 50}
+raftpi_strip_settings: {}
+
 # --- the board ---
 # With NetworkManager: turn off Wi-Fi power save, and keep the address without a cable.
 raftpi_tune_network: true

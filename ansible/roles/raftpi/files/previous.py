@@ -19,17 +19,21 @@ from pathlib import Path
 ROOT = Path("/")
 KEPT = "opt/raftpi/previous"
 UNITS = "etc/systemd/system"
+RELEASE = "opt/raftpi/current"
+SETTINGS = "etc/raftpi/raftpi.toml"
 # The link to the release, the command, and everything that the services read when they start.
 PATHS = (
-    "opt/raftpi/current",
+    RELEASE,
     "opt/raftpi/in-force.json",
     "usr/local/bin/raftpi",
-    "etc/raftpi/raftpi.toml",
+    SETTINGS,
     f"{UNITS}/raftpi.service",
     f"{UNITS}/raftpi-led.service",
     f"{UNITS}/raftpi-led.service.d/ansible.conf",
     f"{UNITS}/raftpi-web.service",
+    f"{UNITS}/raftpi-strip.service",
 )
+WRONG_SETTINGS_EXIT_CODE = 10
 
 
 def running_s():
@@ -62,12 +66,15 @@ def keep(root, since_start_s=math.inf):
 def restore(root):
     """Replace each file by its copy. This can be repeated."""
     kept = root / KEPT
-    for path in PATHS:
-        if os.path.lexists(kept / path):
-            new = root / f"{path}.restored"
-            new.unlink(missing_ok=True)
-            shutil.copy2(kept / path, new, follow_symlinks=False)
-            new.replace(root / path)
+    paths = [path for path in PATHS if os.path.lexists(kept / path)]
+    # After a power cut in between, the release must find settings that it knows.
+    if _refuses(kept / RELEASE, root / SETTINGS):
+        paths.sort(key=lambda path: path != SETTINGS)
+    for path in paths:
+        new = root / f"{path}.restored"
+        new.unlink(missing_ok=True)
+        shutil.copy2(kept / path, new, follow_symlinks=False)
+        new.replace(root / path)
     os.sync()
     forget(root)
 
@@ -79,6 +86,14 @@ def forget(root):
     if kept.exists():
         kept.rename(partial)
         shutil.rmtree(partial)
+
+
+def _refuses(release, settings):
+    if not release.is_dir():
+        return False
+    check = [sys.executable, "-m", "raftpi", "node", "--config", settings, "--check"]
+    done = subprocess.run(check, cwd=release, capture_output=True, check=False)
+    return done.returncode == WRONG_SETTINGS_EXIT_CODE
 
 
 def _unchanged_s(root):

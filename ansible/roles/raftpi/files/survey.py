@@ -12,6 +12,7 @@ import importlib.util
 import json
 import os
 import pwd
+import re
 import shutil
 import subprocess
 import sys
@@ -40,6 +41,7 @@ UNITS = (
     "raftpi.service",
     "raftpi-led.service",
     "raftpi-web.service",
+    "raftpi-strip.service",
     "NetworkManager.service",
     "avahi-daemon.service",
 )
@@ -71,6 +73,7 @@ def main(release, *parts):
         "trusted": read_toml(ETC / "trusted.toml"),
         "rights": rights(ETC, OPT),
         "has_user": has_user(),
+        "strip": strip(ETC, BOOT_CONFIG),
         "units": units,
         "has_network_manager": units["NetworkManager.service"]["ActiveState"] == "active",
         "has_avahi": units["avahi-daemon.service"]["ActiveState"] == "active",
@@ -207,6 +210,21 @@ def has_user():
     except KeyError:
         return False
     return True
+
+
+def strip(etc, boot_config):
+    """Return the strip's key and next key, and whether its user exists.
+
+    `has_own_clock`: lines of config.txt that are not those of the playbook set the core clock.
+    """
+    text = boot_config.read_text(errors="replace") if boot_config.exists() else ""
+    others = re.sub(r"(?s)# BEGIN raftpi's strip.*?# END raftpi's strip", "", text)
+    keys = [public_key(etc / name) for name in ("strip.key", "strip.next.key")]
+    return {
+        "public_keys": [key for key in keys if key] if keys[0] else [],
+        "has_user": any(user.pw_name == "raftpi-strip" for user in pwd.getpwall()),
+        "has_own_clock": bool(re.search(r"(?m)^\s*(core|gpu)_freq(_min)?\s*=", others)),
+    }
 
 
 def read_units():

@@ -10,6 +10,7 @@ HASH_DIGITS = 8
 LEVEL_MODULE = "raftpi/coordination.py"
 # Releases with this module know rights and origins. survey.py looks for it on the boards.
 RIGHTS_MODULE = "raftpi/access/rights.py"
+STRIP_MODULE = "raftpi/strip/process.py"
 
 
 def newest_wheel(paths):
@@ -60,6 +61,12 @@ def wheel_knows_rights(wheel):
         return RIGHTS_MODULE in archive.namelist()
 
 
+def wheel_knows_strip(wheel):
+    """Return whether the release in this wheel has the service for an LED strip."""
+    with zipfile.ZipFile(wheel) as archive:
+        return STRIP_MODULE in archive.namelist()
+
+
 def outdated_releases(releases, current, keep_count, previous=""):
     """Return the releases that can be deleted: all but the current one and `keep_count` others.
 
@@ -81,5 +88,6 @@ class FilterModule:
             "raftpi_feature_level": feature_level,
             "raftpi_wheel_level": wheel_level,
             "raftpi_wheel_knows_rights": wheel_knows_rights,
+            "raftpi_wheel_knows_strip": wheel_knows_strip,
             "raftpi_outdated_releases": outdated_releases,
         }

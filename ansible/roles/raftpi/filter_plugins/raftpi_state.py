@@ -18,7 +18,7 @@ BACKUP, TIMER = "raftpi-backup.service", "raftpi-backup.timer"
 
 
 def state(settings, release, files, key, own=None, client_key=""):
-    """Return the state of each service: daemon, lamp, web and backup.
+    """Return the state of each service: daemon, lamp, web, backup, and strip if there is one.
 
     `settings` is raftpi.toml, as text or parsed. `files` has the hashes of the systemd units by
     name, `key` is the public key of the node, and `client_key` that of programs on the board. `own`
@@ -27,12 +27,13 @@ def state(settings, release, files, key, own=None, client_key=""):
     document = dict(tomllib.loads(settings) if isinstance(settings, str) else settings or {})
     members = document.pop("member", [])
     lamp, web = document.pop("lamp", {}), document.pop("web", {})
+    strip = document.pop("strip", None)
     own = own or own_table(settings={**document, "member": members})
     # A reload applies this.
     backup = document.pop("backup", None)
     node = [release, document.get("node")]
     address = {name: own.get(name) for name in OWN_FIELDS}
-    return {
+    states = {
         "daemon": _hash([release, document, address, key, files.get("raftpi.service")]),
         "lamp": _hash([*node, lamp, files.get("raftpi-led.service"), files.get("ansible.conf")]),
         # The gateway notices changed members, trusted keys and tokens by itself.
@@ -41,6 +42,11 @@ def state(settings, release, files, key, own=None, client_key=""):
         ),
         "backup": _hash([backup, files.get(BACKUP), files.get(TIMER)] if backup else []),
     }
+    if strip is not None:
+        # The strip notices changed members and keys by itself.
+        unit = files.get("raftpi-strip.service")
+        states["strip"] = _hash([*node, document.get("security"), lamp, strip, unit])
+    return states
 
 
 def own_table(settings):
@@ -55,7 +61,7 @@ def changes(wanted, on_disk, in_force, services):
     return [
         name
         for name in services
-        if wanted[name] != on_disk[name] or wanted[name] != (in_force or {}).get(name)
+        if wanted.get(name) != on_disk.get(name) or wanted.get(name) != (in_force or {}).get(name)
     ]
 
 

@@ -55,6 +55,15 @@
     quiet: true
   when: raftpi_web | bool
 
+- name: Check that the status LED leaves the pins of SPI to the strip
+  ansible.builtin.assert:
+    that: raftpi_lamp_settings | raftpi_spi_pins == []
+    fail_msg: >-
+      The strip needs SPI, which takes GPIO 7 to 11. But raftpi_lamp_settings of {{ inventory_hostname }} has
+      {{ raftpi_lamp_settings | raftpi_spi_pins | join(', ') }}. Use other pins for the status LED
+    quiet: true
+  when: raftpi_strip | bool
+
 - name: Warn about an insecure network
   ansible.builtin.debug:
     msg: >-

@@ -1,4 +1,16 @@
 ---
+# The next step gives this key its rights, but only if all members are in this run.
+- name: Use the next key of the strip
+  when: raftpi_strip_keys | length > 1 and raftpi_surveys | length == raftpi_members | length + raftpi_unlisted_members | length
+  block:
+    - name: Use the next key of the strip
+      ansible.builtin.command: "{{ raftpi_new_command }} keys switch /etc/raftpi/strip.key"
+      changed_when: true
+
+    - name: Forget the old key of the strip
+      ansible.builtin.set_fact:
+        raftpi_strip_keys: "{{ raftpi_strip_keys[1:] }}"
+
 - name: Give keys and tokens their new rights
   ansible.builtin.import_tasks: install_rights.yml
   when: raftpi_wanted_rights is defined
@@ -19,6 +31,15 @@
     state: absent
   loop: "{{ raftpi_key_files }}"
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
+
+- name: Start the strip
+  ansible.builtin.include_tasks: start_strip.yml
+  when: raftpi_has_strip
+
+- name: Print that this release has no strip
+  ansible.builtin.debug:
+    msg: "The strip on {{ inventory_hostname }} is off, because release {{ raftpi_release }} cannot control it"
+  when: raftpi_strip | bool and not raftpi_has_strip
 
 - name: Save which release, settings and keys are in use
   ansible.builtin.import_tasks: save_applied_state.yml

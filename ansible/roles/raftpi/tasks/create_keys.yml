@@ -24,7 +24,7 @@
 
 - name: Create the next keys
   ansible.builtin.import_tasks: create_next_keys.yml
-  when: raftpi_new_keys | bool and raftpi_board | string in ["", raftpi_own_member.name, raftpi_own_member.host, raftpi_own_member.id | string]
+  when: raftpi_gets_new_keys
 
 - name: Check that the keys of all members are known
   ansible.builtin.assert:

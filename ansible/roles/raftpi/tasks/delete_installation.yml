@@ -4,6 +4,9 @@
 - name: Stop the services
   ansible.builtin.import_tasks: disable_services.yml
 
+- name: Delete the strip
+  ansible.builtin.import_tasks: delete_strip.yml
+
 - name: Find the files of the units
   ansible.builtin.find:
     paths: /etc/systemd/system

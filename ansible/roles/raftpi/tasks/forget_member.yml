@@ -5,6 +5,7 @@
   ansible.builtin.import_tasks: survey.yml
   vars:
     raftpi_release: none
+    raftpi_has_strip: "{{ raftpi_strip | bool }}"
   when: inventory_hostname != raftpi_selected_board.host
 
 # The next step also gives clients the roles that the inventory has now.
@@ -13,6 +14,8 @@
   vars:
     raftpi_release_knows_rights: true
     raftpi_has_token_file: false
+    raftpi_all_rights: >-
+      {{ raftpi_wanted_rights | raftpi_with_strips(raftpi_members | rejectattr('id', 'equalto', raftpi_selected_board.id) | list, hostvars) }}
   block:
     - name: Check the rights of keys
       ansible.builtin.import_tasks: check_rights.yml

@@ -4,7 +4,7 @@
 - name: Determine which rights the board gets now
   ansible.builtin.set_fact:
     raftpi_granted_rights: >-
-      {{ raftpi_wanted_rights | raftpi_granted_rights(raftpi_surveys, inventory_hostname,
+      {{ raftpi_all_rights | raftpi_granted_rights(raftpi_surveys, inventory_hostname,
       groups['raftpi'] + [none] * raftpi_unlisted_members | length, raftpi_is_last_step | default(false)) }}
 
 - name: Install the keys with rights
@@ -23,7 +23,7 @@
     state: absent
   when:
     - raftpi_granted_rights.clients == [] and raftpi_survey.rights.has_file
-    - not raftpi_survey | raftpi_keeps_rights_file(raftpi_wanted_rights, raftpi_listed_clients)
+    - not raftpi_survey | raftpi_keeps_rights_file(raftpi_all_rights, raftpi_listed_clients)
   register: raftpi_deleted_rights
 
 # The gateway notices a new file by itself.

@@ -22,6 +22,10 @@
   ansible.builtin.import_tasks: create_keys.yml
   when: not raftpi_insecure_network | bool
 
+- name: Prepare the strip
+  ansible.builtin.include_tasks: prepare_strip.yml
+  when: raftpi_has_strip
+
 - name: Configure the board
   ansible.builtin.import_tasks: configure_system.yml
 

@@ -64,8 +64,12 @@
     state: stopped
   loop: >-
     {{ (['raftpi-led.service'] if not raftpi_lamp | bool else []) + (['raftpi-web.service'] if not raftpi_web | bool else [])
-    + (['raftpi-backup.timer'] if not raftpi_has_backups else []) }}
+    + (['raftpi-backup.timer'] if not raftpi_has_backups else []) + (['raftpi-strip.service'] if not raftpi_has_strip else []) }}
   when: item in raftpi_survey.files
+
+- name: Delete the strip that the inventory has turned off
+  ansible.builtin.include_tasks: delete_strip.yml
+  when: not raftpi_strip | bool and raftpi_survey.strip.has_user
 
 - name: Wait until the board works
   ansible.builtin.import_tasks: wait_for_leader.yml

@@ -19,6 +19,10 @@
   when: raftpi_status_tables | length > 0
   run_once: true
 
+- name: Print the state of the strip
+  ansible.builtin.include_tasks: report_strip.yml
+  when: raftpi_strip | bool
+
 - name: Fail if no board has a table
   ansible.builtin.fail:
     msg: "No board can print the status: {{ raftpi_status_table.stderr | default('not reachable', true) }}"

@@ -1,6 +1,6 @@
 ---
-# A leader transfers leadership first. The LED service continues, and shows red while raftpi is
-# stopped.
+# A leader transfers leadership first. The LED service and the strip continue, and show red while
+# raftpi is stopped.
 - name: Stop raftpi
   ansible.builtin.systemd_service:
     name: raftpi

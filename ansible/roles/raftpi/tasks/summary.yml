@@ -25,6 +25,10 @@
     msg: "{{ raftpi_members | raftpi_summary(hostvars, raftpi_unlisted_members if raftpi_known_nodes.members else []) }}"
   run_once: true
 
+- name: Print the state of the strip
+  ansible.builtin.include_tasks: report_strip.yml
+  when: raftpi_strip | bool and (raftpi_survey is not defined or raftpi_has_strip)
+
 - name: Print what is left to do after an upgrade
   ansible.builtin.debug:
     msg: "{{ raftpi_upgrade_note }}"
@@ -48,3 +52,10 @@
       origins, all members must be reachable and run a release that knows them. Run the playbook again when they do, without --limit
     quiet: true
   when: raftpi_granted_rights is defined and not ansible_check_mode
+
+- name: Fail if the strip does not run
+  ansible.builtin.assert:
+    that: raftpi_strip_state.stdout in ['active', 'waiting']
+    fail_msg: "The strip on {{ inventory_hostname }} {{ raftpi_strip_failure }}"
+    quiet: true
+  when: raftpi_strip_state is defined and raftpi_survey is defined and not ansible_check_mode

@@ -25,6 +25,8 @@
   ansible.builtin.set_fact:
     raftpi_node_public: "{{ raftpi_survey.next_node_key or raftpi_survey.node_key }}"
     raftpi_client_public: "{{ raftpi_survey.next_client_key or raftpi_survey.client_key }}"
+    # "" stands for a key that this run will create.
+    raftpi_strip_keys: "{{ (raftpi_survey.strip.public_keys or ['']) if raftpi_has_strip and not raftpi_insecure_network | bool else [] }}"
 
 - name: Print what a run without --check would install
   ansible.builtin.debug:

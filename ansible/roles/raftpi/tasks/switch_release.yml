@@ -18,15 +18,21 @@
     group: root
     mode: "0755"
 
+# After a power cut the old release starts with this file. If it refuses the file (exit code 10), the
+# file is written only after the new release is selected.
 - name: Configure raftpi
-  ansible.builtin.template:
+  ansible.builtin.template: &settings
     src: raftpi.toml.j2
     dest: /etc/raftpi/raftpi.toml
     owner: root
     group: root
     mode: "0644"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
-    validate: sh -c '{{ raftpi_new_command }} node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
+    validate: >-
+      sh -c '{{ raftpi_new_command }} node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac;
+      /usr/local/bin/raftpi node --config "$0" --check; case $? in 10) exit 10;; esac' %s
+  register: raftpi_configured
+  failed_when: raftpi_configured is failed and raftpi_configured.exit_status | default(0) != 10
 
 - name: Install the systemd units
   ansible.builtin.copy:
@@ -66,6 +72,10 @@
     owner: root
     group: root
 
+- name: Configure raftpi with settings that the old release does not know
+  ansible.builtin.template: *settings
+  when: raftpi_configured.exit_status | default(0) == 10
+
 - name: Use the next keys
   ansible.builtin.command: "{{ raftpi_new_command }} keys switch {{ item }}"
   loop: "{{ raftpi_key_files }}"
@@ -100,6 +110,14 @@
     enabled: true
     state: "{{ 'restarted' if 'web' in raftpi_changes else 'started' }}"
   when: raftpi_web | bool
+
+# A strip that fails is no reason to give the board its old release back.
+- name: Restart the strip
+  ansible.builtin.systemd_service:
+    name: raftpi-strip
+    state: restarted
+    no_block: true
+  when: raftpi_restarts_strip
 
 - name: Start the timer for daily backups
   ansible.builtin.systemd_service:

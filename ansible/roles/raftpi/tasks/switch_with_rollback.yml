@@ -70,7 +70,7 @@
         no_block: true
       loop: >-
         {{ (['raftpi'] if 'daemon' in raftpi_changes else []) + (['raftpi-led'] if 'lamp' in raftpi_changes else [])
-        + (['raftpi-web'] if 'web' in raftpi_changes else []) }}
+        + (['raftpi-web'] if 'web' in raftpi_changes else []) + (['raftpi-strip'] if raftpi_restarts_strip else []) }}
 
     - name: Determine the old address and key
       ansible.builtin.set_fact:

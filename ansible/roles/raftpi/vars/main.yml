@@ -5,6 +5,7 @@ raftpi_release: "{{ raftpi_wheel | raftpi_release_name }}"
 raftpi_release_directory: /opt/raftpi/releases/{{ raftpi_release }}
 raftpi_release_level: "{{ raftpi_wheel | raftpi_wheel_level }}"
 raftpi_release_knows_rights: "{{ raftpi_wheel | raftpi_wheel_knows_rights }}"
+raftpi_has_strip: "{{ raftpi_strip | bool and raftpi_wheel | raftpi_wheel_knows_strip }}"
 raftpi_newest_level: "{{ lookup('ansible.builtin.file', raftpi_repository ~ '/raftpi/coordination.py') | raftpi_feature_level }}"
 raftpi_members: "{{ groups['raftpi'] | raftpi_members(hostvars) }}"
 raftpi_own_member: "{{ raftpi_members | selectattr('host', 'equalto', inventory_hostname) | first }}"
@@ -20,6 +21,7 @@ raftpi_listed_clients: "{{ hostvars | raftpi_given_clients(inventory_hostname) |
 raftpi_trusted_keys: "{{ raftpi_members | raftpi_trusted(hostvars, raftpi_listed_clients, raftpi_unlisted_members, raftpi_keeps_old_keys | bool) }}"
 # The surveys of the boards that are still in this run, by host.
 raftpi_surveys: "{{ ansible_play_hosts | raftpi_surveys(hostvars) }}"
+raftpi_all_rights: "{{ raftpi_wanted_rights | raftpi_with_strips(raftpi_members, hostvars) }}"
 raftpi_rights_text: "{{ raftpi_granted_rights.clients | default([]) | raftpi_rights_text }}"
 raftpi_has_token_file: "{{ raftpi_web | bool and raftpi_web_tokens | default('', true) != '' }}"
 raftpi_tokens_text: "{{ lookup('ansible.builtin.file', raftpi_web_tokens, rstrip=false) if raftpi_has_token_file else '' }}"
@@ -44,6 +46,8 @@ raftpi_key_settings:
   keys: /etc/raftpi/keys
   trusted: /etc/raftpi/trusted.toml
 raftpi_key_files: [/etc/raftpi/keys/node.key, /etc/raftpi/client.key]
+raftpi_gets_new_keys: >-
+  {{ raftpi_new_keys | bool and raftpi_board | string in ["", raftpi_own_member.name, raftpi_own_member.host, raftpi_own_member.id | string] }}
 # Whether this run gives the board new keys, or continues a run that has begun it.
 raftpi_has_next_keys: >-
   {{ raftpi_survey.node_key not in ['', raftpi_node_public] or raftpi_survey.client_key not in ['', raftpi_client_public] }}
@@ -80,13 +84,16 @@ raftpi_installed_paths:
 raftpi_system_files:
   - { source: raftpi.sysusers, path: /usr/lib/sysusers.d/raftpi.conf }
   - { source: raftpi.tmpfiles, path: /usr/lib/tmpfiles.d/raftpi.conf }
+raftpi_strip_system_files:
+  - { source: raftpi-strip.sysusers, path: /usr/lib/sysusers.d/raftpi-strip.conf }
+  - { source: raftpi-strip.rules, path: /usr/lib/udev/rules.d/60-raftpi-strip.rules }
 raftpi_units: >-
-  {{ ['raftpi.service', 'raftpi-led.service', 'raftpi-web.service']
+  {{ ['raftpi.service', 'raftpi-led.service', 'raftpi-web.service'] + (['raftpi-strip.service'] if raftpi_has_strip else [])
   + (['raftpi-backup.service', 'raftpi-backup.timer'] if raftpi_has_backups else []) }}
 
 # The services of this board, and their states: the filter raftpi_state describes them.
 raftpi_services: >-
-  {{ ['daemon', 'backup'] + (['lamp'] if raftpi_lamp | bool else []) + (['web'] if raftpi_web | bool else []) }}
+  {{ ['daemon', 'backup', 'strip'] + (['lamp'] if raftpi_lamp | bool else []) + (['web'] if raftpi_web | bool else []) }}
 raftpi_wanted_state: >-
   {{ lookup('ansible.builtin.template', 'raftpi.toml.j2')
   | raftpi_state(raftpi_release, raftpi_wanted_file_hashes, raftpi_node_public, raftpi_own_member, raftpi_client_public) }}
@@ -96,6 +103,12 @@ raftpi_installed_state: >-
 raftpi_wanted_file_hashes: >-
   {{ raftpi_units | raftpi_file_hashes(raftpi_repository ~ '/systemd')
   | combine({'ansible.conf': lookup('ansible.builtin.template', 'lamp.conf.j2') | trim | hash('sha256')}) }}
+
+# This file exists from a change of config.txt until the next restart of the board.
+raftpi_strip_restart_note: /run/raftpi-strip.needs-restart
+raftpi_strip_failure: "does not run; see there: sudo raftpi doctor, and journalctl -u raftpi-strip"
+raftpi_restarts_strip: >-
+  {{ 'strip' in raftpi_changes and raftpi_has_strip and raftpi_survey.units['raftpi-strip.service'].ActiveState == 'active' }}
 
 # The failover demo: after how many seconds the LEDs change, for each timing. A disconnected cable
 # is detected within one election timeout. A node counts as cut off after more than three.
