@@ -4,8 +4,8 @@
 
 Needs node and npm. The downloads stay in build/playground, so only the first build needs a network.
 
-All files except the pages are in one folder whose name is their checksum, so that a browser never
-mixes files of two versions. The sources of the pages call this folder `files/`.
+All files except the pages and the manual are in one folder whose name is their checksum, so that a
+browser never mixes files of two versions. The sources of the pages call this folder `files/`.
 """
 
 import gzip
@@ -18,6 +18,8 @@ import tarfile
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
+
+from playground.manual import write_manual
 
 ROOT = Path(__file__).parents[1]
 SOURCES = ROOT / "playground"
@@ -46,10 +48,30 @@ LEFT_OUT = (
     "verification/search",
     "web/static",
 )
-# Parts of the standard library that nothing here uses. They would make the first visit longer.
-UNUSED_LIBRARY = ("_pyrepl/", "doctest.py", "pdb.py", "pydoc.py", "unittest/", "xml/", "xmlrpc/")
-# The modules of a node and of the gateway. The snapshot contains them and all that they import.
-MAIN_MODULES = ("playground.python.board", "playground.python.gateway")
+# Parts of the standard library that nothing here uses, by the beginning of their names. They
+# would make the first visit longer.
+UNUSED_LIBRARY = (
+    # Tools for programmers
+    *("_pyrepl/", "bdb.", "cmd.", "compileall.", "doctest.", "modulefinder.", "optparse.", "pdb."),
+    *("pickletools.", "profile.", "pstats.", "pydoc.", "timeit.", "trace.", "unittest/"),
+    # Processes and networks, which a page does not have
+    *("concurrent/interpreters/", "ctypes/", "ftplib.", "http/cookiejar.", "http/server."),
+    *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
+    *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
+    # Formats
+    *("configparser.", "email/_header_value_parser.", "email/headerregistry.", "email/mime/"),
+    *("mailbox.", "plistlib.", "sqlite3/", "tarfile.", "wave.", "xml/", "zoneinfo/"),
+    # Code pages, except cp437, which zipimport needs
+    *(f"encodings/{name}" for name in ("cp1", "cp7", "cp8", "cp9", "iso", "koi8", "mac")),
+    # Frozen in the interpreter
+    "importlib/_bootstrap",
+)
+# The modules of the workers. The snapshot contains them and all that they import.
+MAIN_MODULES = (
+    "playground.python.board",
+    "playground.python.gateway",
+    "playground.python.simulation.session",
+)
 ZIP_DATE = (1980, 1, 1, 0, 0, 0)
 
 
@@ -72,6 +94,7 @@ def build(site: Path) -> None:
     names = [path.relative_to(files).as_posix() for path in files_in(files)]
     (files / "files.json").write_text(json.dumps(names))
     files.replace(site / version)
+    write_manual(site / "manual")
     # Without this file, GitHub Pages would replace README.md by a page.
     (site / ".nojekyll").touch()
 

@@ -4,13 +4,14 @@ from typing import Any
 
 FIELDS = {
     "time_us", "node", "client", "event", "fault", "received", "lost",
-    "sent", "journal", "nodes", "cut", "violation",
+    "sent", "journal", "nodes", "cut", "violation", "why", "entries", "pre_vote", "action",
 }  # fmt: skip
 CAUSES = {"event", "fault", "received", "lost", "violation"}
 STATE = {
     "id", "condition", "role", "term", "voted_for", "leader", "snapshot_index", "terms",
     "last_index", "durable_index", "commit_index",
 }  # fmt: skip
+LIVE_STATE = STATE | {"timer", "progress", "voters", "learners", "is_unplugged", "is_armed"}
 
 
 def final_state(document: dict[str, Any]) -> dict[int, dict[str, Any]]:
@@ -24,7 +25,7 @@ def final_state(document: dict[str, Any]) -> dict[int, dict[str, Any]]:
     assert first["event"] == "start"
     nodes = {node["id"]: node for node in first["nodes"]}
     assert nodes.keys() == names.keys()
-    assert all(node.keys() == STATE for node in nodes.values())
+    assert all(node.keys() in (STATE, LIVE_STATE) for node in nodes.values())
     messages: dict[int, dict[str, Any]] = {}
     lost: set[int] = set()
     now_us = 0
@@ -52,8 +53,8 @@ def final_state(document: dict[str, Any]) -> dict[int, dict[str, Any]]:
 
 
 def _check_change(before: dict[str, Any], changed: dict[str, Any]) -> None:
-    assert changed.keys() <= STATE
-    if before["condition"] == "off":
+    assert changed.keys() <= before.keys()
+    if "off" in (before["condition"], changed.get("condition")):
         return  # a restart can lose what was not on disk, and a new disk everything
     assert changed.get("term", before["term"]) >= before["term"]
     assert changed.get("commit_index", before["commit_index"]) >= before["commit_index"]

@@ -1,6 +1,6 @@
 // Starts the cluster, and then shows the dashboard.
 import { startCluster } from './cluster.js';
-import { keepIn } from './python.js';
+import { keepOffline } from './offline.js';
 
 const [bar, text] = document.querySelector('#loading').children;
 let arrivedBytes = 0;
@@ -27,9 +27,4 @@ try {
   throw error;
 }
 
-// Service workers need https or localhost. This one lets the page work without a network from now on.
-if (navigator.serviceWorker) {
-  const version = new URL('.', import.meta.url).pathname.split('/').at(-2);
-  await keepIn(await caches.open(version));
-  navigator.serviceWorker.register(new URL(`../service-worker.js?${version}`, import.meta.url));
-}
+await keepOffline();

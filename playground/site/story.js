@@ -1,96 +1,126 @@
-// The large button that kills the leader, and sentences that say what happens then.
+// The large button that kills the leader, and sentences that say what happens now.
 import { kill, settings } from './cluster.js';
 import { html, PageElement, redraw, request, state } from './static/gateway.js';
 
 const DOWN_MS = 6000;
+const BACK_MS = 30_000; // a killed node that is not back after this time was ended in another way
 const WRITE_INTERVAL_MS = 100;
-const MAX_WRITE_COUNT = 400; // if a killed node does not come back
-const PREFIX = 'killed-the-leader/';
+const COUNTER_TTL_S = 60; // removes the key if the page cannot
 const WORDS = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven'];
 
 const list = new Intl.ListFormat('en-GB');
 const namesOf = (nodes) => list.format(nodes.map((node) => node.name));
+const verb = (nodes, singular, plural) => `${namesOf(nodes)} ${nodes.length > 1 ? plural : singular}`;
 const inWords = (count) => WORDS[count].toLowerCase();
+const nameOf = (id) => state.cluster.nodes.find((node) => node.id === id).name;
+const isDrillRunning = () => state.drill && !['done', 'ended'].includes(state.drill.phase);
+/** Return the nodes that neither lead nor follow. */
+const missingNodes = () => state.cluster.nodes.filter(({ lamp }) => !['blue', 'green'].includes(lamp.color));
+
+/**
+ * Count in one key until `isOver()`, and read the key after each write to see whether a confirmed one is missing.
+ * Delete the key, and return `{ writtenCount, lostCount }`.
+ */
+async function countUntil(isOver) {
+  const key = `playground/counter-${Math.random().toString(36).slice(2, 6)}`;
+  const result = { writtenCount: 0, lostCount: 0 };
+  const pause = () => new Promise((resolve) => { setTimeout(resolve, WRITE_INTERVAL_MS); });
+  for (let value = 1; !isOver(); value++) {
+    try {
+      const written = await request('POST', '/v1/transaction', { operations: [{ op: 'set', key, value: `${value}` }], ttl_s: COUNTER_TTL_S });
+      await pause();
+      const { items } = await request('POST', '/client/submit', { op: 'list', prefix: key });
+      result.writtenCount++;
+      if (!items.some(({ revision }) => revision >= written.revision)) result.lostCount++;
+    } catch {
+      await pause();
+    }
+  }
+  request('POST', '/client/submit', { op: 'del', key }).catch(() => {});
+  return result;
+}
+
+/** Return the state of the cluster, whatever has caused it. */
+function describeCluster() {
+  const { nodes, quorum, leader } = state.cluster;
+  const online = nodes.filter((node) => node.online);
+  const missing = missingNodes();
+  if (!quorum.has) {
+    const left = online.length ? `Only ${verb(online, 'is', 'are')} left. That is` : 'No node is running. There is';
+    return `${online.length < quorum.needed ? left : 'The nodes cannot reach each other. There is'} no majority of ${inWords(nodes.length)},
+      so nothing can be changed. Otherwise two parts of a cluster could decide differently.`;
+  }
+  if (!leader) return 'No node leads. Changes wait until a majority has elected a leader.';
+  if (missing.length) {
+    return `${verb(missing, 'does', 'do')} not take part at the moment. ${missing.some(({ id }) => id === leader) || nodes.length - missing.length < quorum.needed
+      ? 'Changes wait until a majority follows a leader.' : `The others are a majority, so ${nameOf(leader)} accepts changes.`}`;
+  }
+  if (isDrillRunning()) return `${nameOf(leader)} leads, and the others follow.`;
+  return `${WORDS[settings.count]} nodes keep the same data, so that ${inWords((settings.count - 1) / 2)} of them may fail.
+    One of them leads: it accepts all changes. Kill it, and see what the others do.`;
+}
 
 customElements.define('raft-story', class extends PageElement {
   victims = new Set(); // the ids of the nodes that were killed, until all are back
-  killedAtMs = 0; // on the gateway's clock, as in `state.terms`
-  result = null; // { writtenCount, lostCount }, when all are back
+  killed = null; // the last kill: { id, term, atMs }, by the gateway's clock
+  result = null; // { victims, drillId, writtenCount, lostCount }, until the next fault
 
   connectedCallback() {
     this.replaceChildren(); // what was shown while the page was loading
     super.connectedCallback();
   }
 
-  /** Return the election after the last kill, if there was one: `{ leader, at_ms }`. */
-  get election() {
-    const last = state.terms.at(-1);
-    return last?.at_ms > this.killedAtMs ? last : null;
+  /** Return the elections since the last kill, each `{ leader, at_ms }`. */
+  get elections() {
+    return state.terms.filter(({ term }) => term > this.killed.term);
   }
 
-  get nodes() {
-    const { nodes } = state.cluster;
-    return { dead: nodes.filter((node) => !node.online), victims: nodes.filter((node) => this.victims.has(node.id)) };
-  }
-
-  kill() {
-    const { leader } = state.cluster;
-    const isFirst = !this.victims.size || this.result;
-    if (isFirst) Object.assign(this, { victims: new Set(), result: null });
+  async kill() {
+    const { leader, term } = state.cluster;
+    if (!leader) return; // the button is disabled only with the next picture
+    const isFirst = !this.victims.size;
     this.victims.add(leader);
-    this.killedAtMs = state.nowMs();
+    this.killed = { id: leader, term, atMs: state.nowMs() };
+    this.result = null;
     kill(leader, DOWN_MS);
-    if (isFirst) this.write();
+    redraw();
+    if (!isFirst) return;
+    let areBack = false;
+    const counts = await countUntil(() => {
+      areBack = this.elections.length && !missingNodes().some(({ id }) => this.victims.has(id));
+      return areBack || state.nowMs() - this.killed.atMs > BACK_MS;
+    });
+    const victims = state.cluster.nodes.filter(({ id }) => this.victims.has(id));
+    if (areBack) this.result = { ...counts, victims, drillId: state.drill?.id };
+    this.victims.clear();
     redraw();
   }
 
-  /** Write values until all victims are back, and then look whether a confirmed one is missing. */
-  async write() {
-    const mark = String(this.killedAtMs); // tells these values from those of the last time
-    const confirmed = new Set();
-    const writes = [];
-    const isOver = () => this.election && this.nodes.victims.every((node) => node.online);
-    while (!isOver() && writes.length < MAX_WRITE_COUNT) {
-      const key = PREFIX + writes.length;
-      writes.push(request('POST', '/client/submit', { command: `SET ${key} ${mark}` }).then(() => confirmed.add(key), () => {}));
-      await new Promise((resolve) => { setTimeout(resolve, WRITE_INTERVAL_MS); });
+  /** Return what has happened since the last kill, or '' if that does not explain the state of the cluster. */
+  describeKill() {
+    const { nodes, quorum, leader } = state.cluster;
+    if (this.result && leader && !missingNodes().length) {
+      const { victims, writtenCount, lostCount } = this.result;
+      return `${verb(victims, 'is back, and has received what it', 'are back, and have received what they')} missed.
+        ${writtenCount ? `This page has made ${writtenCount > 1 ? `${writtenCount} writes` : 'one write'} meanwhile, and ${lostCount || 'none'} ${lostCount > 1 ? 'are' : 'is'} lost.` : ''}`;
     }
-    await Promise.all(writes);
-    const { items } = await request('POST', '/client/submit', { command: `LIST ${PREFIX}` });
-    const found = new Set(items.filter(({ value }) => value === mark).map(({ key }) => key));
-    this.result = { writtenCount: confirmed.size, lostCount: [...confirmed].filter((key) => !found.has(key)).length };
-    redraw();
-  }
-
-  /** Return what happens now, in words for somebody who sees a cluster for the first time. */
-  sentence() {
-    const { nodes, quorum } = state.cluster;
-    const { dead, victims } = this.nodes;
-    const alive = nodes.filter((node) => node.online && !this.victims.has(node.id));
-    const nameOf = (id) => nodes.find((node) => node.id === id).name;
-    if (!victims.length) {
-      return `${WORDS[settings.count]} nodes keep the same data, so that ${inWords((settings.count - 1) / 2)} of them may fail.
-        One of them leads: it accepts all changes. Kill it, and see what the others do.`;
-    }
-    if (this.result) {
-      const { writtenCount, lostCount } = this.result;
-      return `${namesOf(victims)} ${victims.length > 1 ? 'are back, and have received what they' : 'is back, and has received what it'} missed.
-        This page has written ${writtenCount} values meanwhile, and ${lostCount || 'none'} of them is lost.`;
-    }
-    if (dead.length > nodes.length - quorum.needed) {
-      return `Only ${namesOf(nodes.filter((node) => node.online))} ${nodes.length - dead.length > 1 ? 'are' : 'is'} left. That is no majority of ${inWords(nodes.length)}, so nobody leads, and nothing can be changed
-        until another node is back. Otherwise two parts of a cluster could decide differently.`;
-    }
-    const last = nameOf([...this.victims].at(-1));
-    if (!this.election) return `You have killed ${last}, the leader. ${namesOf(alive)} no longer hear it, and elect another one.`;
-    const { leader, at_ms: atMs } = this.election;
-    return `You have killed ${last}, the leader. ${((atMs - this.killedAtMs) / 1000).toFixed(1)} seconds later, a majority had elected ${nameOf(leader)},
-      and it accepts changes. ${dead.length ? `${namesOf(dead)} will be back in a moment.` : ''}`;
+    const others = nodes.filter(({ id }) => !this.victims.has(id));
+    if (!this.victims.size || !quorum.has || others.some(({ lamp }) => lamp.color === 'red')) return '';
+    const killed = `You have killed ${nameOf(this.killed.id)}, the leader.`;
+    const [election] = this.elections;
+    if (!election) return `${killed} The others no longer hear it, and elect another one.`;
+    if (election.leader !== leader) return '';
+    const dead = nodes.filter((node) => !node.online);
+    return `${killed} ${((election.at_ms - this.killed.atMs) / 1000).toFixed(1)} seconds later, a majority had elected ${nameOf(leader)},
+      and it accepts changes. ${dead.length && state.nowMs() - this.killed.atMs < DOWN_MS ? `${namesOf(dead)} will be back in a moment.` : ''}`;
   }
 
   view() {
-    if (!state.cluster) return '';
-    return html`<p role="status">${this.sentence()}</p>
-      <button class="primary" ?disabled=${!state.cluster.leader || state.isDisconnected} @click=${this.kill}>Kill the leader</button>`;
+    const { cluster, drill, isDisconnected } = state;
+    if (!cluster) return '';
+    if (isDrillRunning() || drill?.id !== this.result?.drillId || cluster.nodes.some((node) => !node.online)) this.result = null;
+    const sentence = isDrillRunning() ? `Fault injection: ${drill.title}. ${describeCluster()}` : this.describeKill() || describeCluster();
+    return html`<p role="status">${isDisconnected ? 'The page gets no news from the nodes at the moment.' : sentence}</p>
+      <button class="primary" ?disabled=${!cluster.leader || isDisconnected} @click=${this.kill}>Kill the leader</button>`;
   }
 });

@@ -31,6 +31,6 @@ customElements.define('raft-windows', class extends PageElement {
           <option ?selected=${count === settings.count}>${count}</option>`)}</select></label>
         <button @click=${() => change({ run: settings.run + 1 })} aria-describedby="help-anew">Start again from nothing</button></p>
         ${help('anew', 'Deletes the data of all nodes.')}
-        <p><a href=${new URL('../replay.html', import.meta.url)}>Go through a recorded run, step by step</a></p></section>`;
+        <p><a href=${new URL('../replay.html?recording=rogue', import.meta.url)}>Go through a recorded run, step by step</a></p></section>`;
   }
 });

@@ -34,7 +34,12 @@ SAMPLES = [path.read_bytes() for path in sorted((SITE / "examples").glob("*.json
 
 def outcomes(files: list[bytes]) -> list[str]:
     done = subprocess.run(
-        ["node", "--input-type=module", "-e", (SITE / "recording.js").read_text("utf-8") + READ],
+        [
+            "node",
+            "--input-type=module",
+            "-e",
+            (SITE / "replay/recording.js").read_text("utf-8") + READ,
+        ],
         input="".join(json.dumps(data.decode(errors="replace")) + "\n" for data in files),
         capture_output=True,
         text=True,

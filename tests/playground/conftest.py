@@ -1,9 +1,11 @@
 """Serves the playground that `make playground` has built, and opens it in headless Chromium."""
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import Browser, expect
@@ -71,9 +73,9 @@ def browser() -> Iterator[Browser]:
         yield browser
 
 
-@pytest.fixture
-def server() -> Iterator[StaticServer]:
-    """Yield a server of the site, on a port of its own, so that each test has its own storage."""
+@contextmanager
+def serving() -> Iterator[StaticServer]:
+    """Yield a server of the site."""
     if not (SITE / "index.html").exists():
         pytest.fail("The site is missing. Build it with: make playground")
     with StaticServer() as server:
@@ -83,11 +85,23 @@ def server() -> Iterator[StaticServer]:
 
 
 @pytest.fixture
-def visit(browser: Browser, server: StaticServer) -> Iterator[Callable[..., Visitor]]:
+def server() -> Iterator[StaticServer]:
+    """Yield a server of the site, on a port of its own, so that each test has its own storage."""
+    with serving() as server:
+        yield server
+
+
+@pytest.fixture
+def visit(
+    browser: Browser, server: StaticServer, request: pytest.FixtureRequest
+) -> Iterator[Callable[..., Visitor]]:
     """Yield a function that opens the page for a new visitor. There may be no errors at the end."""
     visitors: list[Visitor] = []
 
     def open_page(url: str = server.url, **options: object) -> Visitor:
+        # On busy processors its workers stand still for seconds, and the cluster keeps no leader.
+        if urlsplit(url).path.endswith(("/sub/path/", "/index.html")):
+            assert request.node.get_closest_marker("alone"), "the real-time page needs `alone`"
         visitors.append(Visitor(browser, url, **options))
         return visitors[-1]
 

@@ -43,7 +43,7 @@ json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for 
 """
 # Runs each of the Python programs in a worker of its own.
 START_SIMULATIONS = """async (programs) => {
-  const module = new URL('python.js', document.querySelector('script').src);
+  const module = new URL('../python.js', document.querySelector('script').src);
   const { loadPython } = await import(module);
   const python = await loadPython();
   const source = `import { startPython } from '${module}';
@@ -107,14 +107,32 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     leader = expect_leader(page)
     expect_healthy(page)
     page.screenshot(path=tmp_path / f"{display}-start.png")
+    expect(page.get_by_role("navigation").get_by_text("raftpi")).to_be_in_viewport()
+    if display == "light":
+        page.get_by_role("button", name="DEL mode").click()
+        answer = page.get_by_role("list", name="Answers")
+        expect(answer).to_contain_text("Committed")
+        expect(answer).to_be_in_viewport(ratio=1)
+        assert page.evaluate("scrollY") == 0
     button.click()
     expect(page.get_by_role("article", name=leader)).to_contain_text("starts again in")
     expect(story).to_contain_text(re.compile(r"\d\.\d seconds later, a majority had elected pi\d"))
     page.screenshot(path=tmp_path / f"{display}-killed.png")
     expect_leader(page, but_not=leader)
     expect(story).to_contain_text(f"{leader} is back")
-    expect(story).to_contain_text("none of them is lost")
+    expect(story).to_contain_text("none is lost")
+    expect(page.get_by_role("region", name="Keys")).to_contain_text("There are no keys yet")
     page.screenshot(path=tmp_path / f"{display}-back.png")
+    if display == "dark":
+        # The sentence follows faults that come by other ways.
+        page.get_by_text("Cut the network in two").click()
+        page.get_by_role("spinbutton", name="seconds").fill("60")
+        page.get_by_role("button", name="Inject fault").click()
+        expect(story).to_contain_text(re.compile(r"in two\. pi\d does not take part.*majority, so"))
+        page.get_by_role("button", name="End it now").click()
+        expect(story).to_contain_text("Three nodes keep the same data")
+        page.get_by_role("checkbox", name="pi3").uncheck()
+        expect(story).to_contain_text("pi3 does not take part")
     assert page.evaluate("document.documentElement.scrollWidth") == page.viewport_size["width"]  # type: ignore[index]
     page.get_by_role("button", name="Explain").click()
     assert not accessibility_problems(page)
@@ -130,6 +148,9 @@ def test_without_a_majority_nobody_leads(visit: Visit) -> None:
     button.click()
     expect(headline(page)).to_have_text("No quorum")
     expect(page.get_by_role("region", name="Try it")).to_contain_text("no majority of three")
+    # A click can come before the button is disabled. It kills nobody.
+    late_click = "(story) => { story.kill(); return story.victims.size; }"
+    assert page.get_by_role("region", name="Try it").evaluate(late_click) == 2
     expect_healthy(page)
 
 
@@ -214,7 +235,7 @@ def test_it_starts_without_the_snapshot(visit: Visit, server: StaticServer) -> N
 
 def test_simulated_runs_are_the_same_as_with_cpython(visit: Visit, server: StaticServer) -> None:
     # This page starts no cluster, which would need the processors too.
-    page = visit(server.url + "replay.html").page
+    page = visit(server.url + "replay.html?recording=rogue").page
     seeds = range(SEED_COUNT)
     # The workers go on while this process simulates the same runs.
     page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])

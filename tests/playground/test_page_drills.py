@@ -33,4 +33,5 @@ def test_a_drill_passes(visit: Callable[..., Visitor], drill: str) -> None:
     result = visitor.run(RUN, drill)
     assert result["passed"], result
     assert result["acknowledged_count"] > 0
+    assert result["leaderless_ms"] <= result["longest_gap_ms"]
     expect_healthy(visitor.page)

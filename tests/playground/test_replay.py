@@ -35,7 +35,7 @@ WHOLE_PAGE = "document.body.innerText"
 
 
 class Site(SimpleHTTPRequestHandler):
-    """Serves the sources as the built site has them."""
+    """Serves the sources as the built site has them, but no Python: recordings need none."""
 
     def translate_path(self, path: str) -> str:
         """Return the file for this path."""
@@ -85,7 +85,8 @@ def headline(page: Page) -> str:
 
 def test_the_example_can_be_followed_with_the_keyboard(open_page: Callable[..., Page]) -> None:
     page = open_page()
-    page.get_by_role("button", name="A node without pre-vote").click()
+    page.get_by_role("button", name="Recordings").click()
+    page.get_by_role("link", name="A node without pre-vote").click()
     title = page.get_by_role("heading", level=1)
     expect(title).to_have_text("The start")
     page.keyboard.press("ArrowRight")
@@ -97,7 +98,7 @@ def test_the_example_can_be_followed_with_the_keyboard(open_page: Callable[..., 
         expect(page.locator('[data-node="2"]')).to_contain_text("term 2")
     page.keyboard.press("End")
     expect(page.get_by_role("button", name="Forward")).to_be_disabled()
-    expect(away.get_by_role("img", name="LED: blue")).to_be_visible()
+    expect(away).to_contain_text("leader")
     expect(page.locator('[data-node="2"]')).to_contain_text("term 8")
     page.keyboard.press("Home")
     expect(title).to_have_text("The start")
@@ -111,6 +112,7 @@ def test_each_step_looks_the_same_on_the_way_back(open_page: Callable[..., Page]
         page.keyboard.press("ArrowRight")
         pictures.append(page.evaluate(WHOLE_PAGE))
     assert "Violation: pi2 leads term 3 without entry 5" in pictures[-1]
+    assert all("This bug was mended." in pictures[step] for step in (0, -1))
     assert len(set(pictures)) == len(pictures) == 11
     for picture in pictures[-2::-1]:
         page.keyboard.press("ArrowLeft")
@@ -194,6 +196,16 @@ def test_links_open_only_recordings_of_this_site(open_page: Callable[..., Page],
     expect(page.get_by_role("alert")).to_contain_text("only open recordings of this site")
 
 
+def test_a_recording_cannot_be_changed(open_page: Callable[..., Page]) -> None:
+    page = open_page("?recording=transfer")
+    page.locator('[data-node="1"]').click()
+    expect(page.get_by_role("dialog")).to_have_count(0)
+    page.locator('[data-message="1"]').click()
+    expect(page.get_by_role("dialog")).to_contain_text("4/2 configuration")
+    expect(page.get_by_role("dialog").get_by_role("button")).to_have_count(0)
+    expect(page.get_by_role("region", name="Actions")).to_have_count(0)
+
+
 def test_texts_of_users_stay_texts(open_page: Callable[..., Page]) -> None:
     markup = "<img src=x onerror=document.body.remove()>"
     text = (
@@ -207,7 +219,7 @@ def test_texts_of_users_stay_texts(open_page: Callable[..., Page]) -> None:
     expect(page.get_by_role("heading", level=1)).to_have_text("The start")
     page.keyboard.press("ArrowRight")
     expect(page.get_by_role("heading", level=1)).to_have_text(markup)
-    expect(page.locator('[data-node="3"] h2')).to_have_text(markup)
+    expect(page.locator('[data-node="3"] b')).to_have_text(markup)
     assert page.locator("img").count() == 0
 
 
@@ -215,8 +227,9 @@ def test_texts_of_users_stay_texts(open_page: Callable[..., Page]) -> None:
 def test_it_fits_on_stages_and_phones(
     open_page: Callable[..., Page], tmp_path: Path, display: str
 ) -> None:
-    page = open_page(**DISPLAYS[display])
-    expect(page.get_by_role("heading", level=1)).to_have_text("A cluster, step by step")
+    page = open_page("?recording=rogue", **DISPLAYS[display])
+    page.get_by_role("button", name="Recordings").click()
+    expect(page.get_by_role("listitem").filter(has_text="is lost")).to_contain_text("was mended")
     width = DISPLAYS[display]["viewport"]["width"]
     for name, step in {"opening": None, "transfer": 10, "rogue": 111}.items():
         if step is not None:

@@ -1,0 +1,62 @@
+"""The way of one write, from the client to all disks (paper 5.3)."""
+
+from collections.abc import Iterator
+
+from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.script import (
+    elect_pi1,
+    state,
+    wait,
+    wait_for_commit,
+    wait_half_way,
+)
+from playground.python.simulation.run import LiveRun, Setup
+
+FOLLOWERS = (2, 3, 4, 5)
+
+
+def script(run: LiveRun) -> Iterator[str]:
+    """Write x=1, and stop at each stage of its entry."""
+    elect_pi1(run)
+    yield (
+        "pi1 is the leader of term 2, and only the leader accepts writes. All logs have the same "
+        "two entries: the list of members, and the no-op with which pi1 began its term."
+    )
+    run.run_to(run.now_us + 5000)
+    run.act("write 1 x 1")
+    wait_half_way(run)
+    yield (
+        "A client asks pi1 to write x=1. pi1 appends it as entry 3, at first only in memory. It "
+        "sends the entry to the followers while it writes it to its own disk."
+    )
+    wait(run, lambda: all(state(run, node).log.last_index == 3 for node in FOLLOWERS))
+    yield (
+        "Each follower has checked that its entry 2 has the same term as that of pi1, and has "
+        "appended entry 3. It does not answer yet: a power cut would erase the entry from its "
+        "memory."
+    )
+    wait(run, lambda: all(state(run, node).durability.durable_index == 3 for node in FOLLOWERS))
+    yield (
+        "The followers have entry 3 on disk, so they answer. pi1 does not know it yet: its match "
+        "index for each of them is still 2. The client waits."
+    )
+    wait_for_commit(run, [1], 3)
+    yield (
+        "Two answers have arrived. With its own disk, pi1 knows that 3 of 5 nodes have entry 3: "
+        "a majority. It commits the entry and answers the client, without waiting for the others."
+    )
+    wait_for_commit(run, FOLLOWERS, 3)
+    yield (
+        "A heartbeat has told the followers that entry 3 is committed. Remember: a write is "
+        "confirmed only when a majority has it on disk (paper 5.3). Try: kill two followers and "
+        "write, then kill a third and write again."
+    )
+
+
+LESSON = Lesson(
+    name="write",
+    title="A write",
+    summary="An entry goes from the leader's memory to a majority of the disks, and is committed.",
+    setup=Setup(),
+    script=script,
+)
