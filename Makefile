@@ -36,6 +36,9 @@ quick := not slow and not root and not soak
 # Tests with real processes mostly wait, so one more runs at a time than there are processors.
 pytest := $(run) pytest -n $(shell expr $$(nproc) + 1)
 MAKEFLAGS += --no-print-directory
+# Many container images set it. Then each pytest process compiles all tests again (20 s), and each
+# daemon that a test starts compiles the package.
+unexport PYTHONDONTWRITEBYTECODE
 
 help: ## List all targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' Makefile
@@ -82,6 +85,7 @@ lint: test-environment ## Check style, format, layers and types
 	    || { echo 'Some files are not formatted. Run: make format' >&2; exit 1; }
 	@found=$$($(VENV)/bin/lint-imports --no-logo) || { echo "$$found" >&2; exit 1; }
 	@$(run) mypy --no-error-summary raftpi firmware/*.py firmware/build
+	@$(run) mypy --no-error-summary -p playground.python.simulation
 	@$(micropython_types) rp2-rpi_pico_w firmware/device firmware/http_client
 	@$(micropython_types) rp2-rpi_pico_w examples/sensor
 	@$(micropython_types) esp32 firmware/http_client
@@ -103,10 +107,12 @@ soak: browser-environment micropython-environment playground ## Run the tests th
 greenhouse: test-environment ## Test the example of a greenhouse while boards are killed (five minutes)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/cluster/test_greenhouse.py
 
-service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (40 minutes)
+service: test-environment ansible-environment wheel ## (root) Do every task of an owner on virtual boards while a client writes (45 minutes)
 	@sh scripts/bench_packages.sh $(board_packages) $(pi_packages) dnsmasq-base
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_previous_release.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_service_tasks.py || $(none_is_fine)
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_empty_data_directory.py || $(none_is_fine)
+	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_strip_tasks.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/boards/test_home_network.py || $(none_is_fine)
 	@$(run) pytest -m soak $(PYTEST_ARGS) tests/gpio || $(none_is_fine)
 

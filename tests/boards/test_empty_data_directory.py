@@ -12,7 +12,7 @@ from tests.boards.board_cluster import BoardCluster
 from tests.boards.clock import now_us
 from tests.boards.led_history import GREEN, RED_AND_YELLOW, RED_BLINKING
 
-pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
 TIMEOUT_S = 30
 

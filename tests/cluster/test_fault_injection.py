@@ -14,6 +14,8 @@ from raftpi.local_cluster.cluster import LocalCluster, StopResult
 from raftpi.status import NodeStatus
 from tests.cluster.waiting import status_of, wait_for_journal, wait_until, wait_until_whole
 
+pytestmark = pytest.mark.slow
+
 # Long enough to observe the fault on a busy machine.
 DRILL_MS = 3000
 CARD_DELAY_MS = 250
@@ -160,7 +162,6 @@ def test_writes_succeed_although_messages_are_lost(cluster: LocalCluster) -> Non
     wait_until_whole(cluster)
 
 
-@pytest.mark.slow
 @pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_an_isolated_node_returns_without_a_new_term(
     cluster: LocalCluster,

@@ -21,6 +21,8 @@ from tests.cluster.drills import health_check, run_drill
 from tests.cluster.guarded import GuardedCluster
 from tests.cluster.waiting import wait_until, wait_until_whole
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def guarded(tmp_path: Path) -> Iterator[GuardedCluster]:
@@ -226,7 +228,6 @@ def test_a_reload_accepts_a_new_key_without_losing_a_write(
     wait_until(lambda: "new connections to pi3" in guarded.log(1), "the reload")
 
 
-@pytest.mark.slow
 @pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_a_node_gets_another_address_without_a_restart_of_the_others(
     guarded: GuardedCluster,

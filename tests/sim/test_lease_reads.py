@@ -94,7 +94,13 @@ def answers(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=str
+    "seeds",
+    [
+        range(2),
+        pytest.param(range(2, 10), marks=pytest.mark.slow),
+        pytest.param(range(10, 30), marks=pytest.mark.soak),
+    ],
+    ids=str,
 )
 def test_every_time_to_live_is_right(answers, seeds):
     for seed in seeds:

@@ -118,7 +118,7 @@ def test_after_an_error_at_any_effect_the_acknowledged_state_is_recovered(life: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "step", [pytest.param(11, id="some"), pytest.param(1, id="all", marks=pytest.mark.soak)]
+    "step", [pytest.param(23, id="some"), pytest.param(1, id="all", marks=pytest.mark.soak)]
 )
 @pytest.mark.parametrize("killed", [False, True])
 @lives
