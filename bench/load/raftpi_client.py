@@ -1,6 +1,7 @@
 """The requests of raftpi's client."""
 
 import random
+from collections.abc import Generator
 from typing import Any
 
 import msgpack
@@ -29,6 +30,14 @@ def _is_refused_for_now(reply: bytes) -> bool:
     return isinstance(found, protocol.NotLeaderReply) and found.reason == fixed_texts.NO_QUORUM
 
 
+def _ask(request: bytes) -> Generator[bytes, bytes, bytes]:
+    """Send a request until it is not refused for now, and return the reply."""
+    reply = yield request
+    while reply[2] != _SUCCESS_CODE and _is_refused_for_now(reply):
+        reply = yield request
+    return reply
+
+
 class RaftpiClient(Client):
     def __init__(self, connection: Connection, number: int) -> None:
         """Begin a session."""
@@ -40,15 +49,13 @@ class RaftpiClient(Client):
 
     def put(self) -> Operation:
         put = command.Put(key=self._next_key(), value=VALUE)
-        request = self._command(command.pack_command, put)
-        reply = yield request
-        while reply[2] != _SUCCESS_CODE and _is_refused_for_now(reply):
-            reply = yield request
+        reply = yield from _ask(self._command(command.pack_command, put))
         check(isinstance(command.unpack_result(_body(reply)), command.Written), reply)
 
     def get(self) -> Operation:
         query = command.pack_query(command.Get(key=self._key))
-        reply = yield protocol.pack_request(protocol.QueryRequest(request_id=0, query=query))
+        request = protocol.QueryRequest(request_id=0, query=query)
+        reply = yield from _ask(protocol.pack_request(request))
         items, _ = msgpack.unpackb(_body(reply))
         check([item[1] for item in items] == [VALUE], reply)
 
@@ -100,7 +107,7 @@ class RaftpiClient(Client):
         return msgpack.packb((protocol.VERSION, protocol.COMMAND_CODE, sequence, packed))
 
     def _extended(self, operation: object, expected: type) -> Any:
-        reply = yield self._command(coordination.pack_extended, operation)
+        reply = yield from _ask(self._command(coordination.pack_extended, operation))
         result = coordination.unpack_extended_result(_body(reply))
         check(isinstance(result, expected), result)
         return result

@@ -20,6 +20,8 @@ PEER_PORT, CLIENT_PORT, OTHER_PORT = 0, 100, 200
 
 
 class Status(NamedTuple):
+    """`is_leader` is true only once the node accepts every kind of request."""
+
     is_leader: bool
     term: int
     applied_index: int

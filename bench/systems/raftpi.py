@@ -57,4 +57,6 @@ class Raftpi(Cluster):
         with dealer.socket:
             reply = unpack_reply(dealer.call(pack_request(StatusRequest(request_id=0))))
         status = unpack_status(reply.body)
-        return Status(status.leader == node, status.term, status.applied_index)
+        # A new leader first applies its own entry. In a new cluster it also raises the level.
+        is_ready = status.applied_index == status.last_index and status.level == status.known_level
+        return Status(status.leader == node and is_ready, status.term, status.applied_index)

@@ -9,6 +9,8 @@ from bench.load import loop
 from bench.load.connection import Failed
 from bench.rows import PROFILES, ROWS, event_ms
 from bench.systems.raftpi import Raftpi
+from raftpi.formats.fixed_texts import NO_QUORUM
+from raftpi.transport.client_protocol import NotLeaderReply, pack_reply
 
 # Without the limit on processors, which needs root.
 SLOW_SYNCS = PROFILES["board"]._replace(core_share=1.0)
@@ -18,6 +20,22 @@ SLOW_SYNCS = PROFILES["board"]._replace(core_share=1.0)
 def nodes(tmp_path_factory):
     with Raftpi(tmp_path_factory.mktemp("bench"), SLOW_SYNCS.sync_s) as cluster:
         yield cluster
+
+
+def test_a_new_cluster_accepts_the_first_request(tmp_path) -> None:
+    # With such a disk, the leader is known long before it has applied its first entries.
+    with Raftpi(tmp_path, sync_s=0.06) as cluster:
+        assert measure(cluster, SLOW_SYNCS, ROWS["lock"], scale=0.05)["value"] >= 60
+
+
+@pytest.mark.parametrize("name", ["put", "get", "grant_lease"])
+def test_a_leader_that_was_paused_is_asked_again(nodes, name) -> None:
+    client = nodes.connect(nodes.leader)
+    client.put().send(None)  # chooses the key
+    refusal = NotLeaderReply(request_id=0, leader=0, reason=NO_QUORUM, alive_count=1, voter_count=3)
+    operation = getattr(client, name)()
+    request = next(operation)
+    assert operation.send(pack_reply(refusal)) == request
 
 
 @pytest.mark.parametrize("row", ["put", "lock", "event"])
