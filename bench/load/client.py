@@ -8,7 +8,8 @@ from bench.load.connection import Connection, Failed
 
 KEY_PREFIX, KEY_COUNT = b"key/", 1000
 VALUE = b"v" * 256
-LOCK_NAME = b"lock"
+# Each lease has its own lock, because a row that an election interrupts may leave its lock held.
+LOCK_NAME = b"lock%x"
 # Longer than any run, so that a lease needs no renewal.
 LEASE_TTL_S = 600
 

@@ -24,12 +24,13 @@ class EtcdClient(Client):
     def grant_lease(self) -> Operation:
         reply = yield Call(b"/etcdserverpb.Lease/LeaseGrant", field(1, LEASE_TTL_S))
         [lease] = fields(reply)[2]
+        name = LOCK_NAME % lease
         # The two calls of `Mutex.Lock` and `Mutex.Unlock` in client/v3/concurrency/mutex.go.
-        self._lock_key = b"%s/%x" % (LOCK_NAME, lease)
+        self._lock_key = b"%s/%x" % (name, lease)
         key = field(1, self._lock_key)
         is_new = field(2, 1) + field(3, self._lock_key) + field(5, 0)
         put, get = field(2, key + field(3, lease)), field(1, key)
-        owner = field(1, _range(LOCK_NAME + b"/") + field(3, 1) + field(5, 1) + field(6, 2))
+        owner = field(1, _range(name + b"/") + field(3, 1) + field(5, 1) + field(6, 2))
         branches = field(2, put) + field(2, owner) + field(3, get) + field(3, owner)
         self._lock = Call(_KV + b"Txn", field(1, is_new) + branches)
         self._unlock = Call(_KV + b"DeleteRange", key)

@@ -64,10 +64,11 @@ class RaftpiClient(Client):
         self._lease = (yield from self._extended(grant, coordination.Changed)).revision
 
     def lock_and_release(self) -> Operation:
-        lock = coordination.Lock(name=LOCK_NAME, lease=self._lease)
+        name = LOCK_NAME % self._lease
+        lock = coordination.Lock(name=name, lease=self._lease)
         held = yield from self._extended(lock, coordination.LockRequested)
         check(held.token, held)
-        unlock = coordination.Unlock(name=LOCK_NAME, lease=self._lease, request=held.revision)
+        unlock = coordination.Unlock(name=name, lease=self._lease, request=held.revision)
         yield from self._extended(unlock, coordination.Changed)
 
     def watch(self) -> Operation:

@@ -43,6 +43,16 @@ def test_what_is_written_waits_for_the_slow_sync(nodes, row) -> None:
     assert measure(nodes, SLOW_SYNCS, ROWS[row], scale=0.05)["value"] >= SLOW_SYNCS.sync_s * 1000
 
 
+def test_a_lock_that_an_interrupted_row_holds_does_not_stop_the_next(nodes) -> None:
+    def lock_only(run):
+        [client] = run.writers(1)
+        client.run(client.grant_lease())
+        client.connection.call(next(client.lock_and_release()))
+
+    measure(nodes, SLOW_SYNCS, ROWS["lock"]._replace(measure=lock_only))
+    assert measure(nodes, SLOW_SYNCS, ROWS["lock"], scale=0.05)["value"] > 0
+
+
 def test_a_read_finds_the_value_and_costs_the_leader_time(nodes) -> None:
     assert measure(nodes, SLOW_SYNCS, ROWS["read"], scale=0.05)["leader_us"] > 0
 
