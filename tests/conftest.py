@@ -1,5 +1,6 @@
 """What holds for every test: no settings of the user or of other tests, and a time limit."""
 
+import gc
 import importlib
 import os
 import pkgutil
@@ -35,6 +36,16 @@ settings.register_profile(
     "raftpi", deadline=None, print_blob=True, derandomize=os.environ.get("CI") is not None
 )
 settings.load_profile("raftpi")
+
+
+def pytest_collection_finish() -> None:
+    """Hide the collected tests from the garbage collector.
+
+    Otherwise each full collection stops all threads for a quarter of a second. On a busy machine
+    that is longer than the short leases and timeouts of some tests.
+    """
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")
