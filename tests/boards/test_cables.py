@@ -117,9 +117,12 @@ def pull_and_plug(cluster: BoardCluster, writing: WriterRun, strip: PipeStrip, l
     led = cluster.wait_for_led(leader, RED_BLINKING, TIMEOUT_S)
     left_us = led.left("blue", pulled_us)
     assert left_us is not None
-    blues = [(cluster.led(n).first("blue", pulled_us), n) for n in cluster.followers(leader)]
-    new_blue_us, successor = min(blue for blue in blues if blue[0] is not None)
-    strip_us = strip.wait_for(cluster.strip_colors(successor, pulled=leader), pulled_us)
+    blues = [cluster.led(number).first("blue", pulled_us) for number in cluster.followers(leader)]
+    new_blue_us = min(blue for blue in blues if blue is not None)
+    # The first successor may be replaced before the strip shows the pulled board red.
+    successors = [n for n, blue in zip(cluster.followers(leader), blues, strict=True) if blue]
+    frames = "|".join(cluster.strip_colors(number, pulled=leader) for number in successors)
+    strip_us = strip.wait_for(frames, pulled_us)
     plugged_us = now_us()
     network.plug(leader)
     led = cluster.wait_for_led(leader, GREEN, TIMEOUT_S)

@@ -49,7 +49,8 @@ def test_a_holder_is_told_of_the_loss_without_asking(cluster, client, what, why)
     held = hold(client, what, losses.put)
     assert held.wait_lost(0) is False
     if why == "has ended":
-        cluster.revoke(*cluster.machine.lease_ttls())
+        # If a grant is answered too late, the client asks for another lease.
+        cluster.revoke(max(cluster.machine.lease_ttls()))
     else:
         for node in cluster.nodes.values():
             node.script = silent

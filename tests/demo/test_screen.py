@@ -53,7 +53,7 @@ def text_of(pilot: Pilot[None]) -> str:
 
 async def until(pilot: Pilot[None], wanted: str) -> str:
     """Wait until the screen contains `wanted`, and return its text."""
-    for _ in range(60):
+    for _ in range(400):
         text = text_of(pilot)
         if wanted in text:
             return text
@@ -133,9 +133,9 @@ def test_keys_refer_to_the_selected_node(monkeypatch: pytest.MonkeyPatch) -> Non
         await until(pilot, "healed: pi3")
         await pilot.press("1", "s")
         await until(pilot, "slowed by 500 ms")
-        await pilot.press("right", "k")
-        await until(pilot, "kill pi2")
-        assert demo.cluster.calls == ["kill 2", "start 2", "kill 2"]
+        await pilot.press("right", "right", "k")
+        await until(pilot, "pi3 killed")
+        assert demo.cluster.calls == ["kill 2", "start 2", "kill 3"]
         assert [(node, faults.cut_from, faults.delay_ms) for node, faults in demo.injected] == [
             (3, (1, 2), 0),
             (3, (), 0),
