@@ -4,6 +4,7 @@ import { html, PageElement, redraw, request, state } from './static/gateway.js';
 
 const DOWN_MS = 6000;
 const BACK_MS = 30_000; // a killed node that is not back after this time was ended in another way
+const STALL_MS = 1000; // on a busy computer, a node can be offline this long without a fault
 const WRITE_INTERVAL_MS = 100;
 const COUNTER_TTL_S = 60; // removes the key if the page cannot
 const WORDS = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven'];
@@ -63,7 +64,7 @@ function describeCluster() {
 customElements.define('raft-story', class extends PageElement {
   victims = new Set(); // the ids of the nodes that were killed, until all are back
   killed = null; // the last kill: { id, term, atMs }, by the gateway's clock
-  result = null; // { victims, drillId, writtenCount, lostCount }, until the next fault
+  result = null; // { victims, drillId, writtenCount, lostCount, offlineAtMs }, until the next fault
 
   connectedCallback() {
     this.replaceChildren(); // what was shown while the page was loading
@@ -118,7 +119,8 @@ customElements.define('raft-story', class extends PageElement {
   view() {
     const { cluster, drill, isDisconnected } = state;
     if (!cluster) return '';
-    if (isDrillRunning() || drill?.id !== this.result?.drillId || cluster.nodes.some((node) => !node.online)) this.result = null;
+    if (isDrillRunning() || drill?.id !== this.result?.drillId || state.nowMs() - this.result?.offlineAtMs > STALL_MS) this.result = null;
+    if (this.result) this.result.offlineAtMs = cluster.nodes.every((node) => node.online) ? undefined : this.result.offlineAtMs ?? state.nowMs();
     const sentence = isDrillRunning() ? `Fault injection: ${drill.title}. ${describeCluster()}` : this.describeKill() || describeCluster();
     return html`<p role="status">${isDisconnected ? 'The page gets no news from the nodes at the moment.' : sentence}</p>
       <button class="primary" ?disabled=${!cluster.leader || isDisconnected} @click=${this.kill}>Kill the leader</button>`;

@@ -119,8 +119,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     expect(story).to_contain_text(re.compile(r"\d\.\d seconds later, a majority had elected pi\d"))
     page.screenshot(path=tmp_path / f"{display}-killed.png")
     expect_leader(page, but_not=leader)
-    expect(story).to_contain_text(f"{leader} is back")
-    expect(story).to_contain_text("none is lost")
+    expect(story).to_contain_text(re.compile(f"{leader} is back.*none is lost", re.S))
     expect(page.get_by_role("region", name="Keys")).to_contain_text("There are no keys yet")
     page.screenshot(path=tmp_path / f"{display}-back.png")
     if display == "dark":
