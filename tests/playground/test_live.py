@@ -79,6 +79,18 @@ DROP_WHILE_OPENING = """async (fragment) => {
   while (!document.querySelector('.notice').textContent) await new Promise(requestAnimationFrame);
   send();
 }"""
+# Moves the slider, and again while the worker makes the link for the first time.
+MOVE_WHILE_LINKING = """() => {
+  const move = (value) => Object.assign(document.querySelector('[type=range]'), { value })
+    .dispatchEvent(new Event('input'));
+  const { postMessage } = Worker.prototype;
+  Worker.prototype.postMessage = function (text) {
+    Worker.prototype.postMessage = postMessage;
+    this.postMessage(text);
+    move(50000);
+  };
+  move(100000);
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -145,6 +157,33 @@ def test_an_action_leaves_the_lesson_and_there_are_two_ways_back(live: LivePage)
     expect(live.hash).to_have_text(changed)
     live.page.get_by_role("link", name="Back to the lesson").click()
     expect(live.caption).to_have_text(second[1])
+
+
+def open_at_last_caption(live: LivePage, name: str) -> None:
+    live.open(f"lesson={name}&at={in_cpython(f'lesson={name}')['captions'][-1][0]}")
+
+
+def test_the_task_of_a_lesson_stays_while_it_is_done(live: LivePage) -> None:
+    open_at_last_caption(live, "write")
+    live.choose(live.node(2), "Kill the process")
+    expect(live.caption).to_contain_text("has ended. Try: kill two followers and write")
+
+
+def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) -> None:
+    open_at_last_caption(live, "write")
+    left = live.button("Previous").bounding_box()["x"]
+    live.button("Previous").click()
+    expect(live.button("Next")).to_be_visible()
+    assert live.button("Previous").bounding_box()["x"] == left
+
+
+def test_a_double_click_does_not_hit_the_next_view(live: LivePage) -> None:
+    open_at_last_caption(live, "snapshot")
+    live.button("Your own run").click()
+    expect(live.page.get_by_role("link", name="First lesson")).to_be_visible()
+    live.page.mouse.down(click_count=2)
+    live.page.mouse.up(click_count=2)
+    assert "lesson" not in live.fragment
 
 
 def test_a_presenter_goes_through_a_lesson_with_two_keys(live: LivePage) -> None:
@@ -246,6 +285,15 @@ def test_members_come_and_go(live: LivePage) -> None:
     expect(live.page.get_by_role("rowheader", name="pi5")).to_contain_text("off, removed")
 
 
+def test_a_second_addition_at_the_same_time_is_explained(live: LivePage) -> None:
+    live.open(link_to(1_000_000, f"{LED_BY_PI1}&{START_US}=add.6&{START_US}=add.7"))
+    expect(live.caption).to_contain_text("If pi7 keeps waiting, click it and add it again")
+    live.choose(live.node(7), "Add to the cluster")
+    live.play(FASTEST)
+    expect(live.node(7)).to_have_accessible_name(re.compile("follower"))
+    expect(live.caption).not_to_contain_text("pi7")
+
+
 def test_without_pre_vote_a_timeout_begins_a_new_term(live: LivePage) -> None:
     switch = live.page.get_by_role("switch", name="Pre-vote")
     switch.click()
@@ -277,6 +325,17 @@ def test_a_new_run_has_the_chosen_nodes_and_seed(live: LivePage) -> None:
     expect(live.page.locator("[data-node]")).to_have_count(3)
     live.expect_in_address("nodes=3&seed=7&end")
     live.pause()
+
+
+def test_nodes_and_seed_that_began_no_run_are_not_shown_for_the_next(live: LivePage) -> None:
+    nodes = live.page.get_by_role("combobox", name="Nodes")
+    seed = live.page.get_by_role("textbox", name="Seed")
+    nodes.select_option("3")
+    seed.fill("abc")
+    live.button("New run").click()
+    expect(seed).to_be_focused()
+    live.open(START)
+    assert (nodes.input_value(), seed.input_value()) == ("5", "1")
 
 
 # --- time ---------------------------------------------------------------------------------------
@@ -327,6 +386,21 @@ def test_the_browser_goes_back_to_actions_that_were_dropped(live: LivePage) -> N
     assert "kill.2" not in live.fragment
     live.page.go_back()
     expect(live.hash).to_have_text(before)
+
+
+def test_the_browser_goes_back_to_time_that_was_dropped(live: LivePage) -> None:
+    live.open(link_to(2 * START_US, LED_BY_PI1))
+    before = live.hash.inner_text()
+    live.slider.fill(str(START_US))
+    live.choose(live.node(4), "Kill the process")
+    live.expect_in_address("kill.4")
+    live.page.go_back()
+    expect(live.hash).to_have_text(before)
+
+
+def test_the_address_follows_a_move_that_comes_while_it_is_written(live: LivePage) -> None:
+    live.page.evaluate(MOVE_WHILE_LINKING)
+    live.expect_in_address("&at=50000&")
 
 
 def test_the_end_of_a_run_is_told(live: LivePage) -> None:
@@ -455,7 +529,7 @@ def test_a_saved_run_opens_as_a_recording(live: LivePage, tmp_path: Path) -> Non
 
 
 def test_the_address_and_the_page_agree_around_an_opened_file(live: LivePage) -> None:
-    live.page.evaluate("history.pushState(null, '', '?recording=rogue')")
+    live.page.evaluate("history.pushState(null, '', '?recording=rogue.')")
     live.page.evaluate("dispatchEvent(new PopStateEvent('popstate'))")
     expect(live.page).to_have_title(re.compile("A node without pre-vote"))
     live.page.get_by_label("Open a recording").set_input_files(path_of("transfer"))

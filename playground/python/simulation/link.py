@@ -60,8 +60,9 @@ def read_link(fragment: str) -> Link:
     """Return what a fragment says, or raise LinkError."""
     if len(fragment) > MAX_LINK_LENGTH:
         raise LinkError("This link is too long.")
-    # Mail and chat programs encode links, break them into lines, and add the text's punctuation.
-    fragment = re.sub(r"\s|(?<=&)amp;", "", unquote(unquote(fragment))).strip("#.,;:!?)>\"'")
+    # Mail and chat programs encode links, break them into lines, and add punctuation and tracking.
+    fragment = re.sub(r"\s|(?<=&)amp;", "", unquote(unquote(fragment)))
+    fragment = re.sub(r"[?&]utm_.*", "", fragment).strip("#.,;:!?)>\"'")
     texts: dict[str, str] = {}
     numbers: dict[str, int] = {}
     actions: list[tuple[int, str]] = []

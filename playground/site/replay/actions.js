@@ -12,7 +12,7 @@ const nextValue = ({ recording, step }) => draft.value ?? String(1 + recording.a
 const quoted = (text) => (/^[\w.-]+$/.test(text) ? text : JSON.stringify(text));
 const writeAction = (moment, id) => `write ${id} ${quoted(draft.key)} ${quoted(nextValue(moment))}`;
 
-const isMember = (leader, id) => [...leader.voters, ...leader.learners].includes(id);
+export const isMember = (leader, id) => [...leader.voters, ...leader.learners].includes(id);
 
 // ---------------------------------------------------------------------------------------------
 // Menus. Each function returns the actions as [label, text], and false for those that are not possible now.
@@ -89,8 +89,8 @@ function setupView({ recording, seed }, begin) {
     begin(String(new URLSearchParams(new FormData(event.target))));
   };
   return html`<form class="setup row" @submit=${onSubmit}>
-    <label>Nodes <select name="nodes">${NODE_COUNTS.map((one) => html`<option .selected=${one === count}>${one}</option>`)}</select></label>
-    <label>Seed <input name="seed" inputmode="numeric" required .value=${String(seed)}></label>
+    <label>Nodes <select name="nodes">${NODE_COUNTS.map((one) => html`<option ?selected=${one === count}>${one}</option>`)}</select></label>
+    <label>Seed <input name="seed" inputmode="numeric" pattern="[0-9]{1,9}" title="A number of up to nine digits" required value=${seed}></label>
     <button>New run</button></form>`;
 }
 

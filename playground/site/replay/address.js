@@ -5,6 +5,7 @@ const INTERVAL_MS = 500;
 
 let timer = 0;
 let written = '';
+let writtenHref = '';
 
 const describe = ({ live, timeUs }) => `${live.hash} ${live.endUs} ${timeUs}`;
 
@@ -14,7 +15,9 @@ export async function writeAddress(player) {
   written = describe(player);
   const fragment = await player.live.link(player.timeUs).catch(() => null); // the next action tells the error
   // Meanwhile the visitor may have gone to another run.
-  if (fragment && location.href === before) history.replaceState(null, '', `#${fragment}`);
+  if (!fragment || ![before, writtenHref].includes(location.href)) return;
+  history.replaceState(null, '', `#${fragment}`);
+  writtenHref = location.href;
 }
 
 /** Write the address soon, if the run or the time has changed. */
@@ -22,8 +25,11 @@ export function followWithAddress(player) {
   if (timer || written === describe(player)) return;
   const before = location.href;
   timer = setTimeout(async () => {
+    const own = timer;
     if (location.href === before) await writeAddress(player);
+    if (timer !== own) return;
     timer = 0;
+    followWithAddress(player); // the picture may have changed meanwhile
   }, INTERVAL_MS);
 }
 
@@ -31,5 +37,6 @@ export function followWithAddress(player) {
 export function keepAddress(player) {
   clearTimeout(timer);
   timer = 0;
+  writtenHref = '';
   written = player ? describe(player) : '';
 }

@@ -1,6 +1,8 @@
 // The list of lessons, and the captions of the one that is open.
 import { html } from '../static/vendor/lit-html.js';
+import { isMember } from './actions.js';
 import { seconds } from './controls.js';
+import { newestLeader, nodesAt } from './node.js';
 
 const addressOf = ({ name, timeUs }) => `#lesson=${name}${timeUs ? `&at=${timeUs}` : ''}`;
 const nextLesson = ({ lesson, lessons }) => lessons[lessons.indexOf(lesson) + 1];
@@ -16,9 +18,13 @@ export function goOn(player) {
   else player.nextCaption();
 }
 
-function freeRunView({ isAtEnd, live: { lessons, leftLesson, endUs } }) {
+function freeRunView({ isAtEnd, moment, live: { lessons, leftLesson, endUs } }) {
+  const nodes = nodesAt(moment);
+  const leader = newestLeader(nodes);
+  const waiting = leader && nodes.find(({ id, condition }) => condition === 'waiting' && !isMember(leader, id));
   let text = 'Click a node or a link to act on it. To click a message, pause first.';
-  if (leftLesson) text = 'You have changed the run, so the lesson has ended. Play, and see what happens now.';
+  if (leftLesson) text = `You have changed the run, so the lesson has ended. ${leftLesson.task ?? 'Play, and see what happens now.'}`;
+  if (waiting) text = `Members change one at a time. If ${moment.recording.nameOf(waiting.id)} keeps waiting, click it and add it again.`;
   if (isAtEnd) text = `The run ends here, after ${seconds(endUs, 0)}. Go back in time, or begin a new run.`;
   return html`<h2>Your own run</h2>
     <a class="button" href=${addressOf(leftLesson ?? lessons[0])}>${leftLesson ? 'Back to the lesson' : 'First lesson'}</a>

@@ -6,7 +6,7 @@ export class LiveRun {
   endUs = 0;
   hash = '';
   isOver = false;
-  /** The lesson that the visitor has left with an action: its `name`, and `timeUs` of the last caption before. */
+  /** The lesson that the visitor has left with an action: its `name`, its final `task` if known, and `timeUs` of the last caption before. */
   leftLesson = null;
   #simulator;
 
@@ -34,7 +34,8 @@ export class LiveRun {
   #leaveLesson(leftUs) {
     if (!this.lesson) return;
     const caption = this.captions.findLast(({ timeUs }) => timeUs <= leftUs);
-    Object.assign(this, { leftLesson: { name: this.lesson.name, timeUs: caption?.timeUs }, lesson: null, captions: [] });
+    const task = this.captions.at(-1)?.text.match(/\bTry\b.*/)?.[0];
+    Object.assign(this, { leftLesson: { name: this.lesson.name, task, timeUs: caption?.timeUs }, lesson: null, captions: [] });
   }
 
   #take({ steps = [], end_us: endUs, hash, is_over: isOver }) {

@@ -34,6 +34,7 @@ const state = {
 };
 const selection = new Selection(draw);
 let simulator; // a promise, from the first live run on
+let clickedButton;
 
 function tell(notice) {
   state.notice = notice;
@@ -73,6 +74,7 @@ function show(player) {
   if (live) keepAddress(player);
   const laterError = state.failedNumber > state.shownNumber ? state.notice : '';
   tell([laterError, live?.notice].filter(Boolean).join(' '));
+  document.querySelector('.setup')?.reset();
   if (state.isOpening) return;
   document.querySelector(live?.lesson ? '.lesson .primary' : 'h1').focus({ preventScroll: true });
   if (live && !live.endUs && !live.lesson && !state.notice && !matchMedia('(prefers-reduced-motion: reduce)').matches) player.play();
@@ -102,7 +104,7 @@ async function openLive(fragment) {
 }
 
 function openAddress() {
-  const name = new URLSearchParams(location.search).get('recording');
+  const name = new URLSearchParams(location.search).get('recording')?.replace(/[.,)]+$/, ''); // the punctuation of a mail
   const fragment = location.hash.slice(1);
   if (name) open(async () => ({ recording: new Recording(await fetchRecording(name)) }), EXAMPLES.get(name)?.note);
   else open(() => openLive(fragment));
@@ -119,13 +121,13 @@ function begin(fragment) {
 async function act(text) {
   const { player } = state;
   const countActions = () => player.recording.actionsAt(Infinity).length;
-  const [{ lesson }, countBefore] = [player.live, countActions()];
+  const [{ live: { lesson }, reachedUs }, countBefore] = [player, countActions()];
   state.notice = '';
   const isAccepted = player.act(text);
   selection.close();
   if (!await isAccepted || state.isOpening) return;
-  // The browser's Back button leads to the lesson or the actions that are dropped. The address is still theirs.
-  if (lesson || countActions() <= countBefore) history.pushState(null, '', location.href);
+  // The browser's Back button leads to the lesson, the time or the actions that are dropped. The address is still theirs.
+  if (lesson || player.reachedUs < reachedUs || countActions() <= countBefore) history.pushState(null, '', location.href);
   await writeAddress(player);
 }
 
@@ -138,6 +140,15 @@ async function copyLink() {
   } catch {
     // Without https, there is no clipboard.
     prompt('Copy this link. It gives the same run to everybody.', location.href);
+  }
+}
+
+/** If the first half of a double click removes its button, the second must not click or select what is there now. */
+function guardDoubleClick(event) {
+  if (event.detail < 2) clickedButton = event.target.closest('button, a');
+  else if (clickedButton && (state.isOpening || !clickedButton.isConnected)) {
+    event.preventDefault();
+    event.stopPropagation();
   }
 }
 
@@ -235,6 +246,7 @@ addEventListener('hashchange', openAddress);
 // Between a file and an example, the fragment does not change.
 addEventListener('popstate', () => !location.hash && (location.search || !state.player?.live) && openAddress());
 addEventListener('keydown', onKey);
+for (const type of ['mousedown', 'click']) addEventListener(type, guardDoubleClick, { capture: true });
 addEventListener('dragover', (event) => event.preventDefault());
 addEventListener('drop', (event) => {
   event.preventDefault();

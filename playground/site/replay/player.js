@@ -124,6 +124,7 @@ export class Player {
     this.isPlaying = false;
     const { signal } = this.#moves;
     this.#enqueue(() => this.#move(direction, signal));
+    this.#listeners.onChange();
   }
 
   async #move(direction, signal) {

@@ -23,7 +23,6 @@ export class Selection {
   isPressed = false;
   #button = null;
   #box = null;
-  #wasOnButton = false;
   #onChange;
 
   /** `onChange()` must draw the page. */
@@ -40,11 +39,6 @@ export class Selection {
         onChange();
       });
     }
-    // The first half of a double click closes the menu. The second must not select the text that was below it.
-    addEventListener('mousedown', (event) => {
-      if (event.detail < 2) this.#wasOnButton = event.target.matches('.menu button');
-      else if (this.#wasOnButton) event.preventDefault();
-    });
     addEventListener('click', (event) => this.#noteClick(event), { capture: true });
     addEventListener('focusin', ({ target }) => target.closest('.menu') || this.close());
   }

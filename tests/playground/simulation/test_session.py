@@ -104,6 +104,7 @@ def test_a_link_gives_the_same_run_also_after_mail_and_chat(page):
     assert other.ask(link=360_000) == shared
     for changed in (
         f"#{link}).",
+        f"{link}?utm_source=x&utm_medium=mail",
         quote(link),
         quote(quote(link)),
         link.replace("&", "&amp;"),
