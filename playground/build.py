@@ -144,7 +144,9 @@ def write_python(folder: Path, pyodide: Path, wheels: Path) -> None:
             archive.writestr(zipfile.ZipInfo(name, ZIP_DATE), content)
     command = ("node", SOURCES / "snapshot.mjs", pyodide, library, snapshot, *MAIN_MODULES)
     subprocess.run(command, check=True)
-    for path in (pyodide / "pyodide.asm.mjs", pyodide / "pyodide.asm.wasm", library, snapshot):
+    large = (pyodide / "pyodide.asm.mjs", pyodide / "pyodide.asm.wasm", library, snapshot)
+    (folder / "sizes.json").write_text(json.dumps({one.name: one.stat().st_size for one in large}))
+    for path in large:
         (folder / f"{path.name}.bin").write_bytes(gzip.compress(path.read_bytes(), 9, mtime=0))
 
 

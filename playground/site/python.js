@@ -8,14 +8,32 @@ import { loadPyodide } from './python/pyodide.mjs';
 /** What `load` has loaded, as it arrived: URL and parts of each file. */
 const arrived = new Map();
 
-/** Load one file of the folder python/. Simple web servers do not compress, so it is compressed itself. */
-async function load(name, onBytes) {
-  const url = new URL(`python/${name}.bin`, import.meta.url);
-  const response = await fetch(url);
+/**
+ * Free a buffer now: the garbage collector comes only some seconds after the start, which needs most memory.
+ * Nobody receives it. With `buffer.transfer(0)`, Chromium keeps the memory.
+ */
+export function free(buffer) {
+  if (!buffer?.byteLength) return;
+  const { port1, port2 } = new MessageChannel();
+  port1.postMessage(null, [buffer]);
+  port1.close();
+  port2.close();
+}
+
+const urlOf = (name) => new URL(`python/${name}`, import.meta.url);
+
+async function fetchFile(name) {
+  const response = await fetch(urlOf(name));
   if (!response.ok) throw new Error(`${name}: ${response.status} ${response.statusText}`);
+  return response;
+}
+
+/** Return a buffer with one file of the folder python/. Simple web servers do not compress, so it is compressed itself. */
+async function load(name, sizeBytes, onBytes) {
+  const response = await fetchFile(`${name}.bin`);
   onBytes(0, Number(response.headers.get('Content-Length')));
   const chunks = [];
-  arrived.set(url, chunks);
+  arrived.set(urlOf(`${name}.bin`), chunks);
   const count = new TransformStream({
     transform(chunk, controller) {
       chunks.push(chunk);
@@ -23,29 +41,46 @@ async function load(name, onBytes) {
       controller.enqueue(chunk);
     },
   });
-  return response.body.pipeThrough(count).pipeThrough(new DecompressionStream('gzip'));
+  const content = new Uint8Array(sizeBytes);
+  let filledBytes = 0;
+  await response.body.pipeThrough(count).pipeThrough(new DecompressionStream('gzip')).pipeTo(new WritableStream({
+    write(chunk) {
+      content.set(chunk, filledBytes);
+      filledBytes += chunk.length;
+      if (chunk.length === chunk.buffer.byteLength) free(chunk.buffer); // else other parts may share it
+    },
+  }));
+  return content.buffer;
 }
 
 /** Move the loaded files to `cache`, so that they need not be loaded again. */
 export async function keepIn(cache) {
-  for (const [url, chunks] of arrived) await cache.put(url, new Response(new Blob(chunks)));
+  for (const [url, chunks] of arrived) {
+    await cache.put(url, new Response(new Blob(chunks)));
+    for (const { buffer } of chunks) free(buffer);
+  }
   arrived.clear();
 }
 
-const withType = (type) => (stream) => new Response(stream, { headers: { 'Content-Type': type } });
-const toUrl = async (response) => URL.createObjectURL(await response.blob());
+const toUrl = (type) => (buffer) => URL.createObjectURL(new Blob([buffer], { type }));
 
 /**
  * Load Python, in the page. Return what `startPython` needs; it can be sent to a worker.
  * `onBytes(arrived, announced)` is called with the bytes of each part, and with the length of each file.
  */
 export async function loadPython(onBytes = () => {}) {
-  const [script, wasm, library, snapshot, lock] = await Promise.all([
-    load('pyodide.asm.mjs', onBytes).then(withType('text/javascript')).then(toUrl),
-    WebAssembly.compileStreaming(load('pyodide.asm.wasm', onBytes).then(withType('application/wasm'))),
-    load('library.zip', onBytes).then(withType('application/zip')).then(toUrl),
-    load('snapshot', onBytes).then((stream) => new Response(stream).arrayBuffer()).catch(() => null),
-    fetch(new URL('python/pyodide-lock.json', import.meta.url)).then((response) => response.json()),
+  const [sizes, lock] = await Promise.all(['sizes.json', 'pyodide-lock.json'].map(async (name) => (await fetchFile(name)).json()));
+  const loadAs = async (name, convert) => {
+    const buffer = await load(name, sizes[name], onBytes);
+    const result = await convert(buffer);
+    free(buffer);
+    return result;
+  };
+  const [script, wasm, library, snapshot] = await Promise.all([
+    loadAs('pyodide.asm.mjs', toUrl('text/javascript')),
+    loadAs('pyodide.asm.wasm', WebAssembly.compile),
+    loadAs('library.zip', toUrl('application/zip')),
+    load('snapshot', sizes.snapshot, onBytes).catch(() => null),
   ]);
   return { script, wasm, library, snapshot, lock };
 }

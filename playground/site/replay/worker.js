@@ -1,10 +1,10 @@
 // Runs playground/python/simulation/session.py, in a Web Worker. simulator.js is its only client.
 // The first message is what `loadPython` returns. Each further one is a request in JSON, and gets one answer.
-import { startPython } from '../python.js';
+import { free, startPython } from '../python.js';
 
 async function startSession(files) {
   const python = await startPython(files);
-  files.snapshot?.transfer?.(0); // frees it: Python has its own copy
+  free(files.snapshot); // Python has its own copy
   return python.pyimport('playground.python.simulation.session').Session();
 }
 
