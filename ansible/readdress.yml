@@ -5,6 +5,7 @@
 - name: Find boards at their old addresses
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Find boards at their old addresses

@@ -5,6 +5,7 @@
 - name: Remove a board from the cluster
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Take the vote of the board away and stop it

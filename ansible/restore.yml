@@ -5,6 +5,7 @@
 - name: Restore a backup
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Make a new cluster from the backup

@@ -7,6 +7,7 @@
 - name: Prepare all boards, and start new ones
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   roles:
     - role: raftpi
@@ -16,6 +17,7 @@
 - name: Give boards their vote
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Give boards their vote
@@ -27,6 +29,7 @@
 - name: Change one board at a time, the leader last
   hosts: "{{ groups['raftpi'] | raftpi_update_order(hostvars | default({})) }}"
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   serial: 1
   tasks:
@@ -38,6 +41,7 @@
 - name: Drop what is no longer needed, and print the result
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Drop old keys and releases

@@ -3,6 +3,7 @@
 - name: Start raftpi
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Start raftpi

@@ -5,6 +5,7 @@
 - name: Show the cluster
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   ignore_unreachable: true
   tasks:

@@ -5,6 +5,7 @@
 - name: Uninstall raftpi
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
     - name: Uninstall raftpi

@@ -110,8 +110,11 @@ def _hand_over(boards: Sequence[Board]) -> None:
         raise UsageError("The boards no longer answer. Run the same command again.")
     trusted, rights = base64.b64decode(facts["trusted"]), base64.b64decode(facts["rights"])
     has_access = credentials.use_cluster(trusted, rights)
+    failure = credentials.contact_cluster() if has_access else ""
     path_line = next_steps.link_command()
     print(next_steps.text(facts["dashboards"].split(), path_line, has_access=has_access))
+    if failure:
+        print(f"\nWARNING: on this computer, `raftpi status` has failed:\n{failure}")
 
 
 if __name__ == "__main__":

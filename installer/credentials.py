@@ -1,6 +1,9 @@
 """The key and the token of this computer, in the directory where `raftpi` looks for them."""
 
 import itertools
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 from raftpi.client.find_cluster import DEFAULT_KEY
@@ -9,6 +12,8 @@ from raftpi.transport.keys import make_key_pair, read_key, write_key
 from raftpi.web.tokens import ADMIN, add_token
 
 CLIENT_NAME = "laptop"
+# A lookup takes 10 s for each of up to three silent name servers.
+CONTACT_TIMEOUT_S = 35
 
 
 def key_path() -> Path:
@@ -51,6 +56,23 @@ def use_cluster(trusted: bytes, rights: bytes = b"") -> bool:
         return False
     _save(key_path().with_name("trusted.toml"), trusted)
     return True
+
+
+def contact_cluster() -> str:
+    """Run `raftpi status` with the key, which stores the addresses of the boards beside it.
+
+    Returns what it has printed if it fails, and otherwise "".
+    """
+    # These variables may name another cluster.
+    others = {name: value for name, value in os.environ.items() if not name.startswith("RAFTPI_")}
+    done = subprocess.run(
+        [sys.executable, "-m", "raftpi", "status", "--timeout", str(CONTACT_TIMEOUT_S)],
+        env=others | {"RAFTPI_KEY": str(key_path())},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    return done.stdout + done.stderr if done.returncode else ""
 
 
 def _public_key() -> str:

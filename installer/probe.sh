@@ -18,7 +18,11 @@ if [ -e /etc/raftpi/raftpi.toml ]; then
     echo "trusted=$(base64 -w 0 /etc/raftpi/trusted.toml 2>/dev/null)"
     echo "rights=$(base64 -w 0 /etc/raftpi/rights.toml 2>/dev/null)"
 fi
+# nss-mdns first waits for the name server, which may be silent. The second try is for a slow one.
+resolves() {
+    RES_OPTIONS=timeout:1 timeout 10 getent ahosts "$1" || timeout 10 getent ahosts "$1"
+}
 echo "unresolved=$(for address; do
-    { timeout 10 getent ahosts "$address" >/dev/null || echo "$address"; } &
+    { resolves "$address" >/dev/null || echo "$address"; } &
 done | xargs)"
 echo "time_s=$(date +%s)"

@@ -6,7 +6,7 @@
   when: raftpi_tune_network | bool and raftpi_survey.has_network_manager
   notify: Apply the settings of the kernel
 
-- name: Configure NetworkManager for disconnected cables and Wi-Fi
+- name: Configure NetworkManager for disconnected cables, Wi-Fi and a missing router
   raftpi_file:
     content: "{{ lookup('ansible.builtin.template', 'network.conf.j2') }}"
     dest: /etc/NetworkManager/conf.d/raftpi.conf
@@ -38,14 +38,14 @@
   raftpi_file:
     content: "{{ lookup('ansible.builtin.template', 'watchdog.conf.j2') }}"
     dest: /etc/systemd/system.conf.d/raftpi.conf
-  when: raftpi_watchdog | bool and raftpi_survey.has_watchdog
+  when: raftpi_sets_watchdog and raftpi_survey.has_watchdog
   notify: Start the hardware watchdog
 
 - name: Leave the hardware watchdog to the system
   ansible.builtin.file:
     path: /etc/systemd/system.conf.d/raftpi.conf
     state: absent
-  when: not raftpi_watchdog | bool
+  when: not raftpi_sets_watchdog
   notify: Start the hardware watchdog
 
 # The name must come after 40-rpi-volatile-storage.conf of Raspberry Pi OS.
