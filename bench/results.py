@@ -1,4 +1,4 @@
-"""The stored results of this version, bench/results/VERSION.json."""
+"""The stored results of the last measurement, which name the version that was measured."""
 
 import json
 import os
@@ -13,7 +13,7 @@ import zmq
 from bench.systems import etcd
 from raftpi import __version__
 
-CURRENT = Path(__file__).parent / "results" / f"{__version__}.json"
+CURRENT = Path(__file__).parent / "results" / "latest.json"
 
 # Fewer rounds are only a trial.
 MIN_ROUND_COUNT = 3

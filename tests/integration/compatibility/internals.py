@@ -32,6 +32,7 @@ from raftpi.raft.messages import (
     Hello,
     InstallSnapshot,
     InstallSnapshotResponse,
+    LinkProbe,
     MemberReport,
     RequestPreVote,
     RequestPreVoteResponse,
@@ -99,6 +100,7 @@ BETWEEN_NODES: dict[str, type] = {
     "request read index response": RequestReadIndexResponse,
     "member report": MemberReport,
     "cluster notice": ClusterNotice,
+    "link probe": LinkProbe,
 }
 REQUESTS: dict[str, type] = {
     "discover": DiscoverRequest,

@@ -190,6 +190,9 @@ MESSAGES: dict[str, object] = {
         entries=(entry("command of level 2", b"lock", index=6),),
     ),
     "cluster notice": (0, make("cluster notice", node_id=2, cluster_id=LARGE)),
+    "link probe": _message("link probe", number=70_000),
+    "link probe, answer": _message("link probe", number=5, is_answer=True, offers_to_lead=False),
+    "link probe, offer": _message("link probe", number=5, is_answer=True, offers_to_lead=True),
 }
 
 REQUESTS: dict[str, object] = {

@@ -266,6 +266,14 @@ STATUS_OF_0_2 = replace(
     caught_up_us_ago=70_000,
     last_term=3,
 )
+# And for those that release 9fcdb11e added.
+STATUS_OF_0_3 = replace(
+    STATUS_OF_0_2,
+    access={"keys": "0a1b", "rights": "2c3d", "tokens": "invalid"},
+    configured_timing="wifi",
+    data_in_memory=True,
+    replaced_clusters=("00000000000000ff",),
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -308,6 +316,7 @@ STATUSES: dict[str, object] = {
     "a fresh node": BARE_STATUS,
     "every field of level 2": LEVEL_2_STATUS,
     "every field of 0.2.0": STATUS_OF_0_2,
+    "every field of 0.3.0": STATUS_OF_0_3,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(

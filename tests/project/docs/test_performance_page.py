@@ -1,4 +1,6 @@
-"""The manual shows the results that are committed for this version, and no others."""
+"""The manual shows the results that are committed, and no others."""
+
+import re
 
 import pytest
 
@@ -14,7 +16,9 @@ def test_the_table_is_that_of_the_results(page) -> None:
 
 def test_the_page_names_the_versions_that_were_measured() -> None:
     versions = results.read()["versions"]
-    assert versions["raftpi"] == raftpi.__version__
+    # Until a version is released, the figures may be those of the release before it.
+    released = re.findall(r"^## ([\d.]+)$", (report.ROOT / "CHANGELOG.md").read_text(), re.M)
+    assert versions["raftpi"] in (raftpi.__version__, released[0])
     page = (report.ROOT / "docs" / "PERFORMANCE.md").read_text()
     for name in ("raftpi", "etcd"):
         assert f"{name} {versions[name]}" in page
