@@ -114,6 +114,11 @@ def with_address(endpoint: str, address: str = _LOOPBACK) -> str:
     return f"tcp://{address}:{endpoint.rpartition(':')[2]}"
 
 
+def address_in(endpoint: str) -> str:
+    """Return the address in a numeric endpoint, as `with_address` takes it."""
+    return _split(endpoint)[1]
+
+
 def numeric_endpoint(endpoint: str) -> str:
     """Return an endpoint that has no host name for a name server, with `localhost` replaced."""
     return with_address(endpoint) if endpoint.lower().startswith("tcp://localhost:") else endpoint

@@ -31,8 +31,9 @@ _UNFINISHED_SET_ASIDE = re.compile(r"set-aside-([1-9]\d*)\.unfinished")
 _LOST_AND_FOUND = "lost+found"
 # Ends the names of `identity`, `log` and `snapshots` while they are prepared for a new cluster.
 PREPARED = ".new-cluster"
-# Belongs to the board, not to the replica: see `daemon/listeners.py`.
+# These belong to the board, not to the replica: see `daemon/listeners.py`.
 LIMITED_KEYS = "limited-keys"
+KNOWN_ADDRESSES = "known-addresses"
 
 
 class DataDirectory:
@@ -48,7 +49,8 @@ class DataDirectory:
         self.identity_path = f"{path}/identity{suffix}"
         self.new_identity_path = f"{path}/identity{suffix}.new"
         self.identity_backup_path = f"{path}/before-repair-identity"
-        self._staying = (self.lock_path, f"{path}/{_LOST_AND_FOUND}", f"{path}/{LIMITED_KEYS}")
+        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES)
+        self._staying = (self.lock_path, *(f"{path}/{name}" for name in staying))
         self._disk = disk
 
     def segment_path(self, generation: int) -> str:

@@ -14,6 +14,7 @@ from zmq.utils import z85
 
 from raftpi.frozen import frozen_dataclass
 from raftpi.rights import Rights
+from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.connection_limit import (
     LOCAL_SHARE,
     NETWORK_SHARE,
@@ -35,12 +36,14 @@ _SHARES = {PEER_DOMAIN: PEER_SHARE, CLIENT_DOMAIN: NETWORK_SHARE, LOCAL_DOMAIN: 
 class Credentials:
     """The key pair of this node or client, and the keys that it trusts.
 
-    `rights` are those of client keys that have no role, by public key.
+    `rights` are those of client keys that have no role, by public key. `hints` are here because
+    only a key makes them safe to use.
     """
 
     own: KeyPair
     trust: Trust
     rights: Mapping[str, Rights] = field(default_factory=dict)
+    hints: AddressHints = field(default_factory=AddressHints, compare=False, repr=False)
 
 
 def encrypt_server(socket: Socket, own: KeyPair, domain: str) -> None:

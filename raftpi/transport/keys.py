@@ -27,6 +27,7 @@ from raftpi.frozen import frozen_dataclass
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
 from raftpi.system.file_changes import FileChanges
 from raftpi.system.portable import sync_file
+from raftpi.transport.address_hints import BOARD_HINTS, HINTS_NAME, AddressHints
 
 KEY_CHARACTERS = 40
 FILE_BYTES = 4096
@@ -473,7 +474,7 @@ class TrustFile:
     """The trusted.toml of a client, which can become older than those of the boards.
 
     `latest` is what all connections with this key use instead of `ClientKey.trust`, or None while
-    that is the newest. Several threads may use it.
+    that is the newest. `hints` are the addresses of its nodes. Several threads may use it.
     """
 
     def __init__(self, path: Path | None = None) -> None:
@@ -484,6 +485,10 @@ class TrustFile:
         self.next_request_us = 0
         # Why the file could not be read again, so that the former keys are still in use.
         self.problem = ""
+        if path is not None and os.path.realpath(path) == os.path.realpath(BOARD_TRUST):
+            self.hints = AddressHints(BOARD_HINTS, may_write=False)
+        else:
+            self.hints = AddressHints(path and path.absolute().with_name(HINTS_NAME))
         self._changes = FileChanges(path)
 
     def reread(self) -> None:

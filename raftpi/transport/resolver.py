@@ -7,22 +7,31 @@ delays no other. `AddressBook` is for connections that are kept open: it remembe
 
 The name server may be lost together with the leader. So the last addresses of each name are kept
 for the whole process: a gateway's client then uses those that its status feeds have found.
+`address_hints.py` keeps addresses beyond the end of the process.
 """
 
 import os
 import socket
-from collections.abc import Callable, Iterable
-from contextlib import closing, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from threading import Lock, Thread
+from threading import Lock, Thread, get_ident
 
 from raftpi.formats.endpoint import name_in, numeric_endpoint, with_address
+from raftpi.system import clock
 
 # Returns the addresses of a host name in the order in which to try them, or () if it has none.
 Lookup = Callable[[str], tuple[str, ...]]
 
 ETC = Path("/etc")
+# A working name server, or a board on Wi-Fi, answers within this time.
+SLOW_LOOKUP_US = 1_000_000
 _last_addresses: dict[str, tuple[str, ...]] = {}
+# The names whose last lookup has failed, and by thread the name and start of each running lookup.
+_failed: set[str] = set()
+_running: dict[int, tuple[str, int]] = {}
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_running.clear)
 
 
 def query_name(host: str) -> str:
@@ -56,14 +65,20 @@ def look_up(host: str) -> tuple[str, ...]:
     first, because older releases only listen on these if they know the board by its name. An IPv6
     address is in brackets, with the number of its interface if it is link-local.
     """
+    _running[get_ident()] = (host, clock.now_us())
     try:
         found = socket.getaddrinfo(query_name(host), None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
+        _failed.add(host)
         return ()
-    found.sort(key=lambda entry: entry[0] == socket.AF_INET6)
-    addresses = tuple(dict.fromkeys(_address(family, place) for family, _, _, _, place in found))
-    _last_addresses[host] = addresses
-    return addresses
+    else:
+        found.sort(key=lambda entry: entry[0] == socket.AF_INET6)
+        addresses = tuple(dict.fromkeys(_address(family, place) for family, *_, place in found))
+        _last_addresses[host] = addresses
+        _failed.discard(host)
+        return addresses
+    finally:
+        _running.pop(get_ident(), None)
 
 
 def last_addresses(host: str) -> tuple[str, ...]:
@@ -71,12 +86,19 @@ def last_addresses(host: str) -> tuple[str, ...]:
     return _last_addresses.get(host, ())
 
 
-def prefetch(hosts: Iterable[str]) -> None:
-    """Start to look up those hosts that have no `last_addresses` yet. Raises OSError."""
-    with closing(Resolver()) as resolver:
-        for host in hosts:
-            if not last_addresses(host):
-                resolver.request(host)
+def is_looking_up() -> bool:
+    """Return whether a thread of this process is in `look_up`."""
+    return bool(_running)
+
+
+def name_problem(host: str) -> str:
+    """Return why this process cannot resolve a name now, or "". It asks no name server."""
+    if host in _failed:
+        return f"the name {host} has no address"
+    slow_us = clock.now_us() - SLOW_LOOKUP_US
+    if any(name == host and began_us <= slow_us for name, began_us in _running.copy().values()):
+        return f"the name {host} does not resolve in time"
+    return ""
 
 
 def _address(family: int, place: tuple[object, ...]) -> str:

@@ -1,13 +1,11 @@
 """The command `show`."""
 
 from argparse import Namespace
-from pathlib import Path
 
 from raftpi.cli import connection
 from raftpi.cli.output import print_json, print_line
 from raftpi.demo import on_a_terminal, require_packages
 from raftpi.demo.observer import TIMEOUT_S
-from raftpi.transport.keys import load_client_key
 
 
 def show(arguments: Namespace) -> int:
@@ -23,7 +21,7 @@ def show(arguments: Namespace) -> int:
             print_line(text)
 
     cluster = connection.find(arguments)
-    key = load_client_key(Path(cluster.key)) if cluster.key else None
     timeout_s = arguments.timeout or TIMEOUT_S
     with connection.open_client(cluster.endpoints, timeout_s, cluster.key) as client:
-        return run_show(client, key, say, screen=screen)
+        connection.await_names(client, cluster)
+        return run_show(client, client.key, say, screen=screen)

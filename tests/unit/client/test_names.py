@@ -1,9 +1,7 @@
 """Endpoints with host names, which are resolved outside of libzmq."""
 
-import socket
 import threading
 from collections.abc import Iterator
-from contextlib import closing
 
 import pytest
 import zmq
@@ -12,44 +10,16 @@ from raftpi.client import Client, Offline
 from raftpi.client.io.connection import NodeConnections
 from raftpi.errors import Unavailable
 from raftpi.transport import resolver
-from raftpi.transport.keys import load_client_key
-from tests.deployment.kubernetes.pods import NAMES, write_secret
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import FakeCluster
-from tests.support.waiting import wait_until
+from tests.support.name_server import SILENT, NameServer, name_server
 from tests.unit.client.async_adapter import MakeClient
-
-SILENT = "silent"
-
-
-class NameServer:
-    """Answers `getaddrinfo`. A name whose addresses are SILENT gets no answer until the end."""
-
-    def __init__(self) -> None:
-        self.addresses: dict[str, list[str] | str] = {}
-        self.asked: list[str] = []
-        self.end = threading.Event()
-
-    def getaddrinfo(self, host: str, *_: object, **__: object) -> list[object]:
-        self.asked.append(host)
-        found = self.addresses.get(host, [])
-        if found == SILENT:
-            self.end.wait(60)
-        if not found or found == SILENT:
-            raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
-        return [
-            (socket.AF_INET6 if ":" in address else socket.AF_INET, 1, 6, "", (address, 0))
-            for address in found
-        ]
 
 
 @pytest.fixture
 def names(monkeypatch: pytest.MonkeyPatch) -> Iterator[NameServer]:
-    server = NameServer()
-    monkeypatch.setattr(socket, "getaddrinfo", server.getaddrinfo)
-    monkeypatch.setattr(resolver, "_last_addresses", {})
-    yield server
-    server.end.set()
+    with name_server(monkeypatch) as server:
+        yield server
 
 
 def named(endpoint: str, name: str) -> str:
@@ -71,7 +41,10 @@ def test_a_dead_name_delays_no_call(
 
 @pytest.mark.parametrize(
     ("addresses", "reason"),
-    [([], "the name pi1.lan has no address"), (SILENT, "no name server answers for pi1.lan")],
+    [
+        ([], "the name pi1.lan has no address"),
+        (SILENT, "the name pi1.lan does not resolve in time"),
+    ],
 )
 def test_the_reason_names_the_name_that_was_not_resolved(
     names: NameServer, addresses: list[str] | str, reason: str, make_client: MakeClient
@@ -175,13 +148,3 @@ def test_a_new_client_does_not_write_to_the_former_address_of_a_name(cluster, na
     endpoint = named(cluster.endpoints[0], "pi1")
     with make_client(endpoint, timeout_s=0.2) as client, pytest.raises(Unavailable):
         client.put("k", "v")
-
-
-def test_the_first_connection_looks_up_all_trusted_nodes(cluster, names, tmp_path):
-    write_secret(tmp_path / "keys")
-    hosts = [NAMES.host(node_id) for node_id in (1, 2, 3)]
-    names.addresses = {resolver.query_name(host): ["127.0.0.9"] for host in hosts}
-    key = load_client_key(tmp_path / "keys" / "admin.key")
-    with closing(NodeConnections(cluster.context, key)) as connections:
-        connections.send(key.trust.nodes[0].client, 1, b"x", 0)
-        wait_until(lambda: all(map(resolver.last_addresses, hosts)), "all names are known")

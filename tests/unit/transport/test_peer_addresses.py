@@ -14,6 +14,7 @@ import pytest
 import zmq
 
 from raftpi.errors import StorageFailure
+from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.curve import Credentials, ZapAuthenticator
 from raftpi.transport.keys import Trust, TrustedNode, make_key_pair
 from raftpi.transport.peer_sockets import PeerSockets
@@ -363,6 +364,7 @@ class Moving:
         self.zap = ZapAuthenticator(context, lambda: self.trust)
         self.names = names
         self.listeners = []
+        self.hints = AddressHints()
 
     def listen(self, address, port="*", node_id=2):
         credentials = Credentials(own=self.pairs[node_id], trust=self.trust)
@@ -375,7 +377,7 @@ class Moving:
             own_node_id=1,
             bind=bind,
             peers={2: endpoint},
-            credentials=Credentials(own=self.pairs[1], trust=self.trust),
+            credentials=Credentials(own=self.pairs[1], trust=self.trust, hints=self.hints),
             lookup=self.names.lookup,
             clock_us=lambda: 0,
         )
@@ -425,6 +427,37 @@ def test_a_peer_is_reached_where_it_connects_from(moving, names, address, addres
     assert moving.reaches(two)
     assert len(moving.one.monitors()) == 2
     assert not moving.one.is_at_former_endpoint(2)
+
+
+@pytest.mark.parametrize(
+    "stored", ["127.0.0.1", "127.0.0.2"], ids=["name is stale", "hint is stale"]
+)
+def test_the_stored_address_and_that_of_the_name_are_tried_at_once(moving, names, stored):
+    two = moving.listen("127.0.0.1")
+    moving.listen("127.0.0.2", port_of(two), node_id=3)
+    names.addresses = {"pi2.lan": tuple({"127.0.0.1", "127.0.0.2"} - {stored})}
+    moving.hints.confirm("pi2.lan", stored)
+    moving.start(f"tcp://pi2.lan:{port_of(two)}")
+    assert moving.reaches(two)
+    moving.turn()
+    assert moving.one.last_good_addresses() == (("pi2.lan", "127.0.0.1"),)
+
+
+def test_another_board_at_a_stored_address_is_no_problem_of_keys(context, moving, names, clock):
+    three = moving.listen("127.0.0.1", node_id=3)
+    names.addresses = {}
+    moving.hints.confirm("pi2.lan", "127.0.0.1")
+    credentials = Credentials(own=moving.pairs[1], trust=moving.trust, hints=moving.hints)
+    one = connect(context, names, clock, {2: f"tcp://pi2.lan:{port_of(three)}"}, credentials)
+
+    def is_replaced():
+        clock.ahead_us += 100_000
+        one.lost()
+        return one.refresh()
+
+    for _ in range(5):
+        wait_for(is_replaced)
+    assert one.refusing() == []
 
 
 def test_an_open_connection_stays_and_the_source_is_tried_when_it_ends(moving):

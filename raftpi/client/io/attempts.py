@@ -1,0 +1,162 @@
+"""At which addresses a client tries to reach a node, and when it asks a name server.
+
+With keys, it tries the addresses of `address_hints.py` at once, and needs the name only if they
+fail. Without keys, only the name says who a node is. Then it is looked up for each new connection,
+and earlier results are used meanwhile.
+"""
+
+from collections.abc import Container, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import zmq
+
+from raftpi.formats.endpoint import address_in, name_in, numeric_endpoint, with_address
+from raftpi.transport.address_hints import AddressHints
+from raftpi.transport.resolver import SLOW_LOOKUP_US, Resolver, last_addresses, name_problem
+from raftpi.transport.sockets import CLIENT_CONNECT_MS
+
+# If a name has several addresses, each first gets only this time, so that a dead one costs little.
+# A longer attempt gets a parallel one this often.
+SHORT_CONNECT_MS = 300
+# The first connection to a name waits this long for the name server, because the name may have
+# moved. Then it uses the addresses that this process has found earlier, if there are any.
+LOOKUP_WAIT_US = 300_000
+
+
+class Attempt(NamedTuple):
+    """A numeric endpoint, and the key that the node must have there, or "" without encryption."""
+
+    address: str = ""
+    key: str = ""
+    connect_ms: int = 0
+
+
+@dataclass(eq=False, slots=True)
+class Search:
+    """What was tried in vain to open one connection.
+
+    `waited_ms` has the time limit of the last attempt at each numeric endpoint. `wrong_keys` are
+    the numeric endpoints and keys with which a handshake has failed.
+    """
+
+    endpoint: str
+    began_us: int
+    has_looked_up: bool = False
+    waited_ms: dict[str, int] = field(default_factory=dict)
+    wrong_keys: set[tuple[str, str]] = field(default_factory=set)
+
+    @property
+    def host(self) -> str:
+        """The host name, or "" if the endpoint has none. Raises ValueError if it is not valid."""
+        return name_in(self.endpoint)
+
+
+class AddressFinder:
+    """Chooses the attempts for the connections of one `NodeConnections`. No method waits."""
+
+    def __init__(self, poller: zmq.Poller, hints: AddressHints | None) -> None:
+        """`poller` reports the end of a lookup. `hints` is None without keys."""
+        self._poller = poller
+        self._hints = hints or AddressHints()
+        self._resolver: Resolver | None = None
+        self._resolved: dict[str, tuple[str, ...]] = {}
+        # When the running lookup of each name began.
+        self._asked_us: dict[str, int] = {}
+
+    def begin(self, search: Search, now_us: int) -> None:
+        """Look up the name if there is no hint for it. Raises OSError and ValueError."""
+        if search.host:
+            self._hints.reread()
+            if not self._hints.addresses(search.host):
+                self.look_up(search, now_us)
+
+    def look_up(self, search: Search, now_us: int) -> None:
+        """Start to look up the name, once in each search. Raises OSError."""
+        if search.has_looked_up or not search.host:
+            return
+        if self._resolver is None:
+            self._resolver = Resolver()
+            self._poller.register(self._resolver.wake_fd, zmq.POLLIN)
+        search.has_looked_up = True
+        self._asked_us.setdefault(search.host, now_us)
+        self._resolver.request(search.host)
+
+    def take_results(self, ready: Container[object]) -> None:
+        """Take the results of lookups. `ready` is what the poller has found readable."""
+        if self._resolver is not None and self._resolver.wake_fd in ready:
+            for host, addresses in self._resolver.take().items():
+                self._asked_us.pop(host, None)
+                self._resolved[host] = addresses
+
+    def is_resolving(self, search: Search, now_us: int) -> bool:
+        """Return whether to wait for a lookup. Rather than wait long, try known addresses again."""
+        asked_us = self._asked_us.get(search.host)
+        has_tried = search.waited_ms or search.wrong_keys
+        return asked_us is not None and (not has_tried or now_us < asked_us + SLOW_LOOKUP_US)
+
+    def confirm(self, endpoint: str, attempt: Attempt) -> None:
+        """Record that this attempt has opened a connection."""
+        if attempt.key:
+            self._hints.confirm(name_in(endpoint), address_in(attempt.address))
+
+    def report(self, addresses: Iterable[tuple[str, str]]) -> None:
+        """Take `DiscoverReply.addresses`."""
+        for host, address in addresses:
+            self._hints.reread()  # or the other addresses in the file would be overwritten
+            self._hints.report(host, address)
+
+    def next_attempt(self, search: Search, keys: Sequence[str], now_us: int) -> Attempt | None:
+        """Return the best attempt that was not made yet, with one of these keys."""
+        return next(iter(self._untried(search, keys, now_us)), None)
+
+    def has_new_address(
+        self, search: Search, present: Attempt, keys: Sequence[str], now_us: int
+    ) -> bool:
+        """Return whether an address is known that has not had even a short attempt."""
+        untried = {attempt.address for attempt in self._untried(search, keys, now_us)}
+        return bool(untried - {present.address, *search.waited_ms})
+
+    def has_wrong_key(self, search: Search) -> bool:
+        """Return whether a handshake has failed at an address that is more than a hint."""
+        if not search.host:
+            return bool(search.wrong_keys)
+        current = () if name_problem(search.host) else self._resolved.get(search.host, ())
+        return any(address_in(address) in current for address, _ in search.wrong_keys)
+
+    def problem(self, search: Search) -> str:
+        """Return what is wrong with the name of a node that was not found, or ""."""
+        problem = name_problem(search.host)
+        if problem and self._hints.addresses(search.host):
+            return f"{problem}, and the node does not answer at its last address"
+        return problem
+
+    def close(self) -> None:
+        if self._resolver is not None:
+            self._poller.unregister(self._resolver.wake_fd)
+            self._resolver.close()
+            self._resolver = None
+            self._asked_us.clear()
+
+    def _untried(self, search: Search, keys: Sequence[str], now_us: int) -> list[Attempt]:
+        return [
+            Attempt(address, key, limit_ms)
+            for address, limit_ms in self._plan(search, now_us)
+            for key in keys
+            if search.waited_ms.get(address, 0) < limit_ms
+            and (address, key) not in search.wrong_keys
+        ]
+
+    def _plan(self, search: Search, now_us: int) -> list[tuple[str, int]]:
+        """Return numeric endpoints with time limits. An old hint gets only a short attempt."""
+        host = search.host
+        if not host:
+            return [(numeric_endpoint(search.endpoint), CLIENT_CONNECT_MS)]
+        resolved = self._resolved.get(host, ())
+        if not resolved and now_us >= search.began_us + LOOKUP_WAIT_US:
+            resolved = last_addresses(host)
+        likely = [*self._hints.likely(host), *resolved]
+        every = dict.fromkeys([*likely, *self._hints.addresses(host)])
+        plan = [(address, SHORT_CONNECT_MS) for address in every if len(every) > 1]
+        plan += [(address, CLIENT_CONNECT_MS) for address in likely]
+        return [(with_address(search.endpoint, address), limit_ms) for address, limit_ms in plan]

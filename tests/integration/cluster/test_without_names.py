@@ -1,0 +1,219 @@
+"""Real daemons with keys and host names, while these names do not resolve or are out of date."""
+
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+from contextlib import ExitStack, closing
+
+import pytest
+
+from raftpi.cli import connection
+from raftpi.cli.main import main
+from raftpi.client import Client
+from raftpi.client.tools.cluster_monitor import open_status_feeds
+from raftpi.errors import Unavailable
+from raftpi.recovery.presence import Presence, probe_boards
+from raftpi.transport.keys import format_trust, make_key_pair
+from tests.integration.cluster.guarded import GuardedCluster
+from tests.support.name_server import SILENT, name_server, wait_until_saved
+from tests.support.waiting import wait_until
+
+HOSTS = ["pi1.local", "pi2.local", "pi3.local"]
+RIGHT, DEAD, OTHER = "127.0.0.1", "127.0.0.8", "127.0.0.9"
+# `raftpi` with a name server of its own. Daemons listen on RIGHT only.
+PROGRAM = """
+import socket, sys, time
+from raftpi.daemon import listeners
+listeners.listen_endpoint = lambda endpoint, _: "tcp://127.0.0.1:" + endpoint.rpartition(":")[2]
+socket.getaddrinfo = lambda *_, **__: {answer}
+from raftpi.cli.main import main
+sys.exit(main())
+"""
+ANSWERS, NEVER_ANSWERS = '[(2, 1, 6, "", ("127.0.0.1", 0))]', "time.sleep(600)"
+
+
+class NamedCluster(GuardedCluster):
+    answer = ANSWERS
+
+    def endpoint(self, node_id, kind):
+        return super().endpoint(node_id, kind).replace(RIGHT, HOSTS[node_id - 1])
+
+    def command(self, node_id):
+        arguments = super().command(node_id)[3:]
+        return [sys.executable, "-c", PROGRAM.format(answer=self.answer), *arguments]
+
+    def has_stored_all(self):
+        paths = [self.home(node_id) / "data/known-addresses" for node_id in self.nodes]
+        return all(path.exists() and path.read_text().count(RIGHT) == 2 for path in paths)
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """Return a cluster that has started after a power cut, and can resolve no name since."""
+    made = NamedCluster(tmp_path_factory.mktemp("named"))
+    try:
+        made.start()
+        wait_until(made.has_stored_all, "all nodes have stored the addresses")
+        store(made.key_file("anna"), RIGHT, RIGHT, RIGHT)
+        with pytest.MonkeyPatch.context() as patch, name_server(patch):
+            put(made.key_file("anna"))
+            made.stop()
+            made.answer = NEVER_ANSWERS
+            made.start()
+            wait_until(lambda: sum(bool(one.leader) for one in made.statuses(5)) == 3, "a leader")
+        yield made
+    finally:
+        made.stop()
+
+
+@pytest.fixture
+def key(cluster, tmp_path):
+    for name in ("bob.key", "trusted.toml"):
+        shutil.copy(cluster.directory / "bob" / name, tmp_path)
+    return tmp_path / "bob.key"
+
+
+@pytest.fixture
+def names(monkeypatch):
+    with name_server(monkeypatch) as server:
+        server.addresses = dict.fromkeys(HOSTS, SILENT)
+        yield server
+
+
+@pytest.fixture
+def dead(cluster):
+    """Let DEAD drop all attempts to connect: each port has a full queue."""
+    with ExitStack() as stack:
+        for node_id in cluster.nodes:
+            place = (DEAD, cluster.base_port + 100 + node_id)
+            stack.enter_context(socket.create_server(place, backlog=0))
+            stack.enter_context(socket.socket()).connect(place)
+        yield DEAD
+
+
+def store(key, *addresses):
+    lines = [f"{host} {address}\n" for host, address in zip(HOSTS, addresses, strict=True)]
+    key.with_name("known-addresses").write_text("".join(lines))
+
+
+def stored(key):
+    wait_until_saved()
+    return [line.split()[1] for line in key.with_name("known-addresses").read_text().splitlines()]
+
+
+def put(key, endpoints=None):
+    with Client(endpoints, key=key, timeout_s=20) as client:
+        client.put("heater", "on")
+
+
+def test_one_name_is_enough_to_find_and_store_all_boards(key, names):
+    names.addresses["pi3.local"] = [RIGHT]
+    put(key)
+    assert stored(key) == [RIGHT] * 3
+
+
+def test_one_address_is_enough(cluster, key, names):
+    with Client(f"{RIGHT}:{cluster.base_port + 102}", key=key, timeout_s=20) as client:
+        client.put("heater", "on")
+        assert [status.id for status in client.status()] == [1, 2, 3]
+
+
+def test_with_stored_addresses_no_name_is_looked_up_and_nothing_is_written(key, names):
+    store(key, RIGHT, RIGHT, f"{RIGHT}  # as it was")
+    put(key)
+    wait_until_saved()
+    assert names.asked == []
+    assert "as it was" in key.with_name("known-addresses").read_text()
+
+
+def test_a_board_that_is_off_is_not_looked_up_while_another_answers(cluster, key, names, dead):
+    store(key, RIGHT, RIGHT, RIGHT)
+    with key.with_name("known-addresses").open("a") as file:
+        file.write(f"off.local {dead}\n")
+    off = f"tcp://off.local:{cluster.base_port + 101}"
+    with key.with_name("trusted.toml").open("a") as file:
+        file.write(f'[[node]]\nid = 4\nname = "off"\nclient = "{off}"\nstatus = "off.local:1"\n')
+        file.write(f'public = "{make_key_pair().public}"\n')
+    with Client([off, cluster.endpoint(1, "client")], key=key) as client:
+        client.put("heater", "on")
+        end = threading.Timer(0.6, lambda: None)
+        end.start()
+        while end.is_alive():
+            assert len(client.members()) == 3
+    assert names.asked == []
+
+
+def test_a_node_names_the_address_that_works_after_a_cable_was_pulled(key, names, dead):
+    names.addresses = {host: [dead] for host in HOSTS}
+    store(key, dead, dead, RIGHT)
+    with Client(key=key) as client:
+        assert [status.id for status in client.status()] == [1, 2, 3]
+    assert stored(key) == [RIGHT] * 3
+
+
+@pytest.mark.parametrize("old", [DEAD, OTHER], ids=["silent", "refuses"])
+def test_names_find_a_cluster_whose_addresses_have_all_changed(key, names, dead, old):
+    names.addresses = {host: [RIGHT] for host in HOSTS}
+    store(key, old, old, old)
+    with Client(key=key) as client:
+        assert [status.id for status in client.status()] == [1, 2, 3]
+    assert stored(key) == [RIGHT] * 3
+
+
+@pytest.mark.parametrize(
+    ("found", "reason"), [([], "pi1.local has no address"), ([RIGHT], "its key is not the one")]
+)
+def test_only_the_address_of_the_name_proves_a_wrong_key(cluster, key, names, found, reason):
+    strangers = {node_id: make_key_pair() for node_id in cluster.nodes}
+    key.with_name("trusted.toml").write_text(format_trust(cluster.trust(strangers)))
+    names.addresses = dict.fromkeys(HOSTS, found)
+    store(key, RIGHT, RIGHT, RIGHT)
+    with Client(key=key) as client, pytest.raises(Unavailable, match=reason) as raised:
+        client.members()
+    assert ("its key" in str(raised.value)) == bool(found)
+
+
+def test_the_key_of_a_new_card_is_learned_without_names(cluster, key, names):
+    key.with_name("trusted.toml").write_text(format_trust(cluster.trust({2: make_key_pair()})))
+    store(key, RIGHT, RIGHT, RIGHT)
+    put(key, cluster.endpoint(2, "client"))
+
+
+def test_status_feeds_use_the_stored_addresses(key, names):
+    store(key, RIGHT, RIGHT, RIGHT)
+    seen = set()
+    with Client(key=key) as one, closing(open_status_feeds(one.members(), one.key)) as feeds:
+        wait_until(lambda: seen.update(feeds.read()) or seen == {1, 2, 3}, "all feeds work")
+
+
+def test_silence_at_a_stored_address_is_no_proof_for_a_guard(cluster, key, names):
+    names.addresses = {}
+    store(key, OTHER, OTHER, OTHER)
+    with Client(key=key) as client:
+        assert client.status() == []
+    [probe] = probe_boards({"pi2": [cluster.endpoint(2, "client")]}).values()
+    assert probe.presence is Presence.UNKNOWN
+
+
+@pytest.mark.parametrize("words", [["put", "heater", "on"], ["status"]])
+def test_a_command_waits_for_a_slow_name_beyond_its_default_timeout(key, names, monkeypatch, words):
+    def slow(*_, **__):
+        names.end.wait(2.5)
+        return [(2, 1, 6, "", (RIGHT, 0))]
+
+    monkeypatch.setattr(socket, "getaddrinfo", slow)
+    monkeypatch.setattr(connection, "TIMEOUT_S", 2.0)
+    store(key, OTHER, OTHER, OTHER)
+    assert main([*words, "--key", str(key)]) == 0
+
+
+def test_a_command_does_not_wait_at_its_exit_for_a_lookup(key):
+    # An exit handler that is registered first stands in for glibc 2.41.
+    program = "import atexit, time; atexit.register(time.sleep, 600)" + PROGRAM
+    store(key, "", "", RIGHT)
+    command = [sys.executable, "-c", program.format(answer=NEVER_ANSWERS), "get", "no such key"]
+    done = subprocess.run([*command, "--key", key], capture_output=True, timeout=30, check=False)
+    assert (done.returncode, b"Traceback" in done.stderr) == (1, False), done.stderr
+    assert stored(key) == [RIGHT] * 3
