@@ -149,3 +149,11 @@ def test_git_ignores_the_secrets_of_the_manual():
     secrets += ["ansible/web-tokens-2.toml"]
     ignored = subprocess.check_output(["git", "check-ignore", *secrets], cwd=ROOT, text=True)
     assert ignored.split() == secrets
+
+
+def test_the_last_step_contacts_this_cluster_and_reports_a_failure(home, monkeypatch, capsys):
+    monkeypatch.setenv("RAFTPI_DIR", "another-cluster")
+    trusted = base64.b64encode(f"damaged {credentials.ensure_key()}".encode()).decode()
+    command._hand_over([board("a", installed="yes", trusted=trusted, rights="", dashboards="")])
+    _, reason = capsys.readouterr().out.split("`raftpi status` has failed")
+    assert str(home / ".config/raftpi/trusted.toml") in reason
