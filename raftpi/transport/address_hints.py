@@ -38,6 +38,10 @@ class AddressHints:
         self._is_changed = False
         self._writer: Thread | None = None
 
+    def __getstate__(self) -> dict[str, object]:
+        """Leave out the thread, so that a `ClientKey` can be sent to another process."""
+        return vars(self) | {"_writer": None}
+
     def addresses(self, host: str) -> tuple[str, ...]:
         """Return all addresses of a host as endpoints contain them, the most recent first."""
         return self._addresses.get(_normal(host), ())

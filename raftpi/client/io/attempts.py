@@ -117,12 +117,14 @@ class AddressFinder:
         untried = {attempt.address for attempt in self._untried(search, keys, now_us)}
         return bool(untried - {present.address, *search.waited_ms})
 
-    def has_wrong_key(self, search: Search) -> bool:
-        """Return whether a handshake has failed at an address that is more than a hint."""
-        if not search.host:
-            return bool(search.wrong_keys)
-        current = () if name_problem(search.host) else self._resolved.get(search.host, ())
-        return any(address_in(address) in current for address, _ in search.wrong_keys)
+    def wrong_keys(self, search: Search) -> set[str]:
+        """Return the keys that the node does not have. A failure at a mere hint proves nothing."""
+        resolved = self._resolved.get(search.host, ())
+        return {
+            key
+            for address, key in search.wrong_keys
+            if not search.host or address_in(address) in resolved
+        }
 
     def problem(self, search: Search) -> str:
         """Return what is wrong with the name of a node that was not found, or ""."""

@@ -175,10 +175,17 @@ def test_only_the_address_of_the_name_proves_a_wrong_key(cluster, key, names, fo
     assert ("its key" in str(raised.value)) == bool(found)
 
 
-def test_the_key_of_a_new_card_is_learned_without_names(cluster, key, names):
-    key.with_name("trusted.toml").write_text(format_trust(cluster.trust({2: make_key_pair()})))
+def test_a_failure_at_a_hint_does_not_replace_the_trusted_keys(cluster, key, names):
+    trust = cluster.trust({2: make_key_pair()})
+    key.with_name("trusted.toml").write_text(format_trust(trust))
+    names.addresses = {}
     store(key, RIGHT, RIGHT, RIGHT)
-    put(key, cluster.endpoint(2, "client"))
+    with Client(cluster.endpoint(2, "client"), key=key) as client:
+        assert client.status() == []
+        assert client.key.current_trust == trust
+        names.addresses = {"pi2.local": [RIGHT]}
+        client.put("heater", "on")
+        assert client.key.current_trust == cluster.trust()
 
 
 def test_status_feeds_use_the_stored_addresses(key, names):

@@ -1,6 +1,7 @@
 """The file with the last good addresses."""
 
 import os
+import pickle
 
 import pytest
 
@@ -71,6 +72,12 @@ def test_the_clients_of_a_board_follow_the_file_of_its_daemon(path, monkeypatch)
     path.write_bytes(b"\xef\xbb\xbfpi1 192.0.2.2\r\n")
     hints.reread()
     assert hints.likely("pi1") == ("192.0.2.2",)
+
+
+def test_hints_can_be_sent_to_another_process(path):
+    hints = opened(path)
+    hints.confirm("pi1", "192.0.2.1")
+    assert pickle.loads(pickle.dumps(hints)).addresses("pi1") == ("192.0.2.1",)
 
 
 def test_the_data_directory_knows_the_file():

@@ -443,6 +443,26 @@ def test_the_stored_address_and_that_of_the_name_are_tried_at_once(moving, names
     assert moving.one.last_good_addresses() == (("pi2.lan", "127.0.0.1"),)
 
 
+def test_without_names_older_addresses_are_tried_too(context, moving, names, clock):
+    two = moving.listen("127.0.0.1")
+    names.addresses = {}
+    for address in ("127.0.0.1", "127.0.0.2"):
+        moving.hints.confirm("pi2.lan", address)
+    credentials = Credentials(own=moving.pairs[1], trust=moving.trust, hints=moving.hints)
+    one = connect(context, names, clock, {2: f"tcp://pi2.lan:{port_of(two)}"}, credentials)
+    assert reaches(one, two, clock, moving.zap.answer)
+
+
+def test_the_address_of_a_former_name_is_not_stored_for_the_new_one(moving):
+    two = moving.listen("127.0.0.2")
+    moving.start(f"tcp://pi2.lan:{port_of(two)}")
+    assert moving.reaches(two)
+    for _ in range(2):
+        moving.one.set_peers({2: f"tcp://new.lan:{port_of(two)}"})
+        assert moving.one.is_at_former_endpoint(2)
+    assert moving.hints.addresses("new.lan") == ()
+
+
 def test_another_board_at_a_stored_address_is_no_problem_of_keys(context, moving, names, clock):
     three = moving.listen("127.0.0.1", node_id=3)
     names.addresses = {}
