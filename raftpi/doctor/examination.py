@@ -26,6 +26,7 @@ from raftpi.doctor.network import (
     check_host_names,
     check_wifi,
     endpoints_to_reach,
+    find_causes,
     interfaces_to,
     judge_cluster,
     judge_peers,
@@ -76,7 +77,8 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += check_strip(config, config_path, board)
         results += check_keys(config, config_path, board)
         results += check_host_names(config, board)
-        results += judge_peers(config, network.reached)
+        causes = find_causes(config, network.reached, network.survey.hints)
+        results += judge_peers(config, network.reached, causes)
         results.append(judge_cluster(config, network.survey))
         results += check_access(config, network.survey.statuses)
         if config.backup.directory is not None:
@@ -100,11 +102,12 @@ def problem_count(results: list[CheckResult]) -> int:
 
 
 def _check_network(config: Config, config_path: Path, board: HostSystem) -> NetworkFacts:
-    reached = reach_all(endpoints_to_reach(config))
+    survey = ask_members(config, config_path, board)
+    reached = reach_all(endpoints_to_reach(config), survey.hints)
     addresses = [reach.address for reach in reached.values() if reach.address]
     return NetworkFacts(
         reached=reached,
-        survey=ask_members(config, config_path, board),
+        survey=survey,
         interfaces=interfaces_to(addresses, board),
     )
 

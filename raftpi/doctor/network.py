@@ -7,10 +7,10 @@ import re
 import socket
 import threading
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 from raftpi import __version__
 from raftpi.client import Client, Offline
@@ -19,16 +19,18 @@ from raftpi.config.hosts_file import hosts_warnings
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.doctor.software import board_client_key
 from raftpi.errors import RaftpiError
-from raftpi.formats.endpoint import name_in, parse_endpoint
+from raftpi.formats.endpoint import name_in, numeric_endpoint, parse_endpoint
 from raftpi.formats.units import shown_duration
 from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
 from raftpi.status import NodeStatus
-from raftpi.transport.resolver import query_name
+from raftpi.transport.address_hints import AddressHints
+from raftpi.transport.diagnosis import Cause, diagnose, known_addresses
+from raftpi.transport.resolver import look_up
 
 # --- connections to the other members -------------------------------------------------------
 
 CONNECT_TIMEOUT_S = 1.5
-# For all connections together, including the time to resolve the names.
+# For all lookups together, and then for all connections.
 DEADLINE_S = 2.0
 ATTEMPT_COUNT = 5
 
@@ -50,23 +52,30 @@ class ConnectResult:
 
 
 def reach_all(
-    endpoints: Sequence[str], *, deadline_s: float = DEADLINE_S
+    endpoints: Sequence[str], hints: AddressHints | None = None
 ) -> dict[str, ConnectResult]:
     """Connect to all endpoints in parallel, `ATTEMPT_COUNT` times each, until the deadline."""
-    probes = [_Probe(endpoint) for endpoint in endpoints]
+    hosts = set(map(name_in, endpoints)) - {""}
+    _run_all([partial(look_up, host) for host in hosts])
+    probes = [_Probe(endpoint, hints) for endpoint in endpoints]
+    _run_all([probe.run for probe in probes])
+    return {probe.endpoint: probe.result() for probe in probes}
+
+
+def _run_all(tasks: Sequence[Callable[[], object]]) -> None:
     # Daemon threads, so that a name server that does not answer cannot keep the command running.
-    threads = [threading.Thread(target=probe.run, daemon=True) for probe in probes]
-    until_s = time.monotonic() + deadline_s
+    threads = [threading.Thread(target=task, daemon=True) for task in tasks]
+    until_s = time.monotonic() + DEADLINE_S
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join(max(0.0, until_s - time.monotonic()))
-    return {probe.endpoint: probe.result() for probe in probes}
 
 
 @dataclass(slots=True)
 class _Probe:
     endpoint: str
+    hints: AddressHints | None
     address: str = ""
     error: str = ""
     times_us: list[int] = field(default_factory=list)
@@ -74,24 +83,20 @@ class _Probe:
     is_done: bool = False
 
     def run(self) -> None:
-        parts = parse_endpoint(self.endpoint)
-        try:
-            found = socket.getaddrinfo(query_name(parts.host), parts.port, type=socket.SOCK_STREAM)
-        except OSError as error:
-            self.error = _reason(error, parts.host)
-            found = []
+        parts, name = parse_endpoint(numeric_endpoint(self.endpoint)), name_in(self.endpoint)
         # Like the daemon, try all addresses of a name until one answers.
-        for family, _, _, _, where in found:
-            self.address = str(where[0])
+        for address in known_addresses(name, self.hints) if name else [parts.host]:
+            self.address = address
             try:
-                self._measure(family, where)
+                self._measure(parts.port)
                 break
             except OSError as error:
-                self.error = _reason(error, parts.host)
+                self.error = _reason(error)
                 self.is_refused = error.errno == errno.ECONNREFUSED
         self.is_done = True
 
-    def _measure(self, family: int, where: Any) -> None:
+    def _measure(self, port: int) -> None:
+        family, _, _, _, where = socket.getaddrinfo(self.address, port, type=socket.SOCK_STREAM)[0]
         for _ in range(ATTEMPT_COUNT):
             before_ns = time.perf_counter_ns()
             with socket.socket(family, socket.SOCK_STREAM) as link:
@@ -100,11 +105,9 @@ class _Probe:
                 self.times_us.append((time.perf_counter_ns() - before_ns) // 1000)
 
     def result(self) -> ConnectResult:
-        error = self.error
-        if not self.is_done and not self.times_us:
-            error = (
-                "no answer in time" if self.address else "the name server did not answer in time"
-            )
+        error = self.error if self.is_done else "no answer in time"
+        if not self.address:
+            error = "no address is known"
         return ConnectResult(
             endpoint=self.endpoint,
             address=self.address,
@@ -114,9 +117,7 @@ class _Probe:
         )
 
 
-def _reason(error: OSError, host: str) -> str:
-    if isinstance(error, socket.gaierror):
-        return f"unknown host name {host}"
+def _reason(error: OSError) -> str:
     if isinstance(error, TimeoutError):
         return "no answer in time"
     if error.errno == errno.ECONNREFUSED:
@@ -148,14 +149,26 @@ def endpoints_to_reach(config: Config) -> list[str]:
     ]
 
 
-def judge_peers(config: Config, reached: dict[str, ConnectResult]) -> list[CheckResult]:
-    """Return one result for each other member."""
-    return [
-        _judge_member(member, reached) for member in config.members if member.id != config.node.id
-    ]
+def find_causes(
+    config: Config, reached: dict[str, ConnectResult], hints: AddressHints | None
+) -> dict[str, Cause]:
+    """Return what `diagnose` finds for these endpoints, and for this board's peer endpoint."""
+    silent = [one.endpoint for one in reached.values() if one.error and not one.is_refused]
+    return diagnose(silent, reached.keys() - silent, hints=hints, own=config.me.peer)
 
 
-def _judge_member(member: MemberAddress, reached: dict[str, ConnectResult]) -> CheckResult:
+def judge_peers(
+    config: Config, reached: dict[str, ConnectResult], causes: Mapping[str, Cause]
+) -> list[CheckResult]:
+    """Return one result for each other member, and one if this board has lost its name."""
+    own = [advice("own name", *causes[config.me.peer])] if config.me.peer in causes else []
+    others = [member for member in config.members if member.id != config.node.id]
+    return own + [_judge_member(member, reached, causes) for member in others]
+
+
+def _judge_member(
+    member: MemberAddress, reached: dict[str, ConnectResult], causes: Mapping[str, Cause]
+) -> CheckResult:
     name = f"reach {member.name}"
     found = [
         (purpose, reached[endpoint])
@@ -163,6 +176,9 @@ def _judge_member(member: MemberAddress, reached: dict[str, ConnectResult]) -> C
         if endpoint in reached
     ]
     failed = [(purpose, reach) for purpose, reach in found if reach.error]
+    cause = causes.get(member.peer) or causes.get(member.client)
+    if cause and not failed:
+        return advice(name, f"answers at {found[0][1].address}, but {cause.text}", cause.remedy)
     if not failed:
         times = [t for _, reach in found for t in reach.round_trips_us]
         return ok(
@@ -173,8 +189,9 @@ def _judge_member(member: MemberAddress, reached: dict[str, ConnectResult]) -> C
     )
     if all(reach.is_refused for _, reach in failed):
         remedy = f"the board runs, but not raftpi: run `systemctl status raftpi` on {member.name}"
-    elif any(not reach.address for _, reach in failed):
-        remedy = "make the name known to this board, or use the IP address in raftpi.toml"
+        text += f"; {cause.text}" if cause else ""
+    elif cause:
+        text, remedy = cause
     else:
         remedy = f"check power, cable, address and firewall of {member.name}"
     return problem(name, text, remedy)
@@ -282,13 +299,14 @@ class ClusterSurvey:
     """The statuses of the members, and the names of those that did not answer.
 
     `error` is the reason if no member could be asked, else "". Without a key only this board's own
-    node answers; then `may_ask_all` is false.
+    node answers; then `may_ask_all` is false. `hints` are the stored and reported addresses.
     """
 
     statuses: tuple[NodeStatus, ...] = ()
     silent: tuple[str, ...] = ()
     error: str = ""
     may_ask_all: bool = True
+    hints: AddressHints | None = None
 
 
 def ask_members(config: Config, config_path: Path, board: HostSystem) -> ClusterSurvey:
@@ -313,6 +331,7 @@ def ask_members(config: Config, config_path: Path, board: HostSystem) -> Cluster
         statuses=tuple(item for item in found if isinstance(item, NodeStatus)),
         silent=tuple(item.name for item in found if isinstance(item, Offline) and item.name),
         may_ask_all=may_ask_all,
+        hints=key.file.hints if key else None,
     )
 
 
@@ -336,7 +355,7 @@ def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
         return problem(CLUSTER_NAME, "; ".join(tasks), "see the journal of that board")
     if survey.silent and survey.may_ask_all:
         text = f"no answer from {', '.join(survey.silent)}"
-        remedy = "if its addresses answer, compare the keys: `raftpi keys show /etc/raftpi`"
+        remedy = "if `reach` is ok, compare the keys: `raftpi keys show /etc/raftpi`"
         return problem(CLUSTER_NAME, text, remedy)
     if not own.leader:
         text = f"{config.me.name} has no leader ({own.condition}, {own.role})"

@@ -185,8 +185,8 @@ def members_silent(names: Sequence[str], spare_count: int) -> NodeEvent:
         consequence = f"{spare_count} more boards may fail before writes stop"
     return NodeEvent(
         text=(
-            f"has not heard {joined(names)} for a minute. {consequence}. Check the power and the "
-            "network cable there, and see `raftpi status`"
+            f"has not heard {joined(names)} for a minute. {consequence}. "
+            "`sudo raftpi doctor` looks for the cause"
         ),
         severity="warning",
         fields={"topic": "connections", "silent": ", ".join(names), "spare": spare_count},
@@ -206,7 +206,7 @@ def cut_off(names: Sequence[str], silent_us: int) -> NodeEvent:
     return NodeEvent(
         text=(
             f"is cut off: it has not heard {joined(names)} for {shown_duration(silent_us)}, "
-            "and refuses all writes. Check the power there, and the network cable here. "
+            "and refuses all writes. `sudo raftpi doctor` looks for the cause. "
             "`raftpi status` shows whether other boards have a leader"
         ),
         severity="warning",

@@ -6,7 +6,9 @@ from dataclasses import replace
 import pytest
 
 from raftpi.client import Offline
+from raftpi.transport.resolver import look_up, name_problem
 from tests.support.fake_client import FakeClient
+from tests.support.fake_network import fake_network
 from tests.support.stand_in import status_of
 from tests.unit.cli.conftest import Run
 
@@ -156,3 +158,21 @@ def test_a_board_that_refuses_the_key_is_named(client, run, others, monkeypatch)
     monkeypatch.setattr("raftpi.cli.wrong_port.explain", lambda problem, _: problem)
     client.members = [*others, replace(SILENT, reason="it does not accept this key")]
     assert "no connection to pi3: it does not accept this key" in run("status")[2]
+
+
+def test_the_cause_replaces_a_reason_about_the_name_but_no_other(
+    client: FakeClient, run: Run
+) -> None:
+    named = replace(SILENT, endpoint="tcp://pi3.local:7201")
+    with fake_network() as network:
+        look_up("pi3.local")
+        client.members = [LEADER, FOLLOWER, replace(named, reason=name_problem("pi3.local"))]
+        [line] = run("status")[2].splitlines()
+        assert line.startswith("raftpi: the name pi3.local does not resolve: the board may be off")
+        client.members = [LEADER, FOLLOWER, replace(named, reason="it does not accept this key")]
+        assert "it does not accept this key" in run("status")[2]
+        client.members, network.interfaces = [named], {"eth0": ""}
+        assert "has no IP address" in json.loads(run("status", "--json")[1])["message"]
+        client.members = [replace(FOLLOWER, leader=0), named]
+        code, _, err = run("status")
+        assert (code, "has no IP address" in err, "recover" in err) == (4, True, False)

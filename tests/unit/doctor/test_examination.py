@@ -42,7 +42,7 @@ def test_without_a_configuration_only_the_board_is_checked(tmp_path: Path) -> No
 def test_all_checks_run_and_wifi_changes_the_recommended_timing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def reach_all(endpoints: list[str]) -> dict[str, ConnectResult]:
+    def reach_all(endpoints: list[str], _hints: object) -> dict[str, ConnectResult]:
         return {
             endpoint: ConnectResult(endpoint=endpoint, address="10.0.0.2", round_trips_us=(2000,))
             for endpoint in endpoints

@@ -1,7 +1,6 @@
 """The checks of connections, Wi-Fi and the other members."""
 
 import socket
-import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -55,26 +54,6 @@ def test_a_closed_port_is_reported(listener: int) -> None:
     assert found[alive].error == ""
 
 
-def test_an_unknown_host_name_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    def unknown(*args: Any, **options: Any) -> Any:
-        raise socket.gaierror(-2, "Name or service not known")
-
-    monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    assert (
-        "unknown host name pi9.local" in reach_all(["tcp://pi9.local:1"])["tcp://pi9.local:1"].error
-    )
-
-
-def test_all_addresses_of_a_name_are_tried(listener: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    found = [
-        (socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", port))
-        for port in (free_port(), listener)
-    ]
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
-    reach = reach_all(["tcp://pi2.lan:1"])["tcp://pi2.lan:1"]
-    assert (reach.error, len(reach.round_trips_us)) == ("", ATTEMPT_COUNT)
-
-
 def test_a_board_that_does_not_answer_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def silence(self: socket.socket, where: Any) -> None:
         raise TimeoutError
@@ -85,21 +64,6 @@ def test_a_board_that_does_not_answer_is_reported(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(socket, "socket", Silent)
     found = reach_all(["tcp://127.0.0.1:9"])["tcp://127.0.0.1:9"]
     assert (found.error, found.round_trips_us) == ("no answer in time", ())
-
-
-def test_a_name_server_that_hangs_does_not_delay_the_command(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    hung = threading.Event()
-
-    def hang(*args: Any, **options: Any) -> Any:
-        hung.wait()
-        raise socket.gaierror(-3, "Temporary failure")
-
-    monkeypatch.setattr(socket, "getaddrinfo", hang)
-    reach = reach_all(["tcp://slow.local:1"], deadline_s=0.05)["tcp://slow.local:1"]
-    hung.set()
-    assert "name server did not answer" in reach.error
 
 
 # --- routes ---------------------------------------------------------------------------------
@@ -129,13 +93,13 @@ def member_result(tmp_path: Path, errors: dict[str, str]) -> CheckResult:
         endpoint: ConnectResult(
             endpoint=endpoint,
             error=(error := errors.get(endpoint[-4:], "")),
-            address="" if error == "unknown host name pi2" else "127.0.0.1",
+            address="127.0.0.1",
             is_refused=error == "connection refused",
             round_trips_us=() if error else (400, 1500),
         )
         for endpoint in endpoints_to_reach(config)
     }
-    findings = judge_peers(config, reached)
+    findings = judge_peers(config, reached, {})
     assert [finding.name for finding in findings] == ["reach pi2", "reach pi3"]
     assert findings[1].severity is Severity.OK
     return findings[0]
@@ -158,7 +122,6 @@ def test_a_member_that_answers_is_ok(tmp_path: Path) -> None:
     [
         ({"7102": "connection refused", "7202": "connection refused"}, "systemctl status"),
         ({"7102": "no answer in time", "7202": "no answer in time"}, "check power, cable"),
-        ({"7202": "unknown host name pi2"}, "IP address"),
     ],
 )
 def test_a_member_that_does_not_answer_is_a_problem_with_a_remedy(

@@ -46,7 +46,7 @@ def test_the_leader_reports_a_silent_member_after_a_minute_and_its_return() -> N
     assert silent(cluster, leader) == ((f"pi{lost}",), 61, 0)
     report = (
         f"has not heard pi{lost} for a minute. Writes continue, but stop if one more board fails. "
-        "Check the power and the network cable there, and see `raftpi status`"
+        "`sudo raftpi doctor` looks for the cause"
     )
     assert lines(cluster, leader) == [report]
     assert silent(cluster, other) == ((), 0, -1)
@@ -74,7 +74,7 @@ def test_each_leader_reports_a_silence_once_and_counts_from_its_election() -> No
     for node_id in (first, second):
         assert lines(cluster, node_id) == [
             f"has not heard pi{lost} for a minute. One more board may fail before writes stop. "
-            "Check the power and the network cable there, and see `raftpi status`"
+            "`sudo raftpi doctor` looks for the cause"
         ]
 
 
