@@ -429,6 +429,10 @@ def _has_ended(worker: Worker) -> bool:
     if hasattr(worker, "is_alive"):
         import threading  # AsyncClient must be importable without it, as in a browser
 
-        # Under gevent, the thread object of a greenlet says for ever that it is alive.
-        return worker not in threading.enumerate() or not worker.is_alive()
+        # Under gevent, the thread object of a greenlet that has ended never says so. Before
+        # Python 3.13 it claims to be alive, and from then on it raises.
+        try:
+            return worker not in threading.enumerate() or not worker.is_alive()
+        except RuntimeError:
+            return True
     return worker.done()

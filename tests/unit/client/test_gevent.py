@@ -90,3 +90,18 @@ print(lock.acquire(timeout=15))
 """
     done = run(cluster, PATCH + CLIENT + program)
     assert (done.stdout, done.stderr) == ("True\n", "")
+
+
+@pytest.mark.parametrize("start", [PATCH + CLIENT, CLIENT + PATCH], ids=["early", "late"])
+def test_a_loss_that_a_greenlet_notices_is_reported(cluster, start) -> None:
+    program = """
+import gevent.event
+lost = gevent.event.Event()
+lock = client.lock("heater", 30, on_lost=lambda _: lost.set())
+gevent.spawn(lock.acquire).get()
+gevent.spawn(client._pool.leases.end, lock._holder.claim.lease, "the test has ended it").get()
+print(lost.wait(15), lock.is_held)
+gevent.spawn(client.close).get()
+"""
+    done = run(cluster, start + program)
+    assert (done.stdout, done.stderr) == ("True False\n", "")
