@@ -16,6 +16,8 @@ import time
 from collections import deque
 from contextlib import suppress
 
+from raftpi.local_cluster.pidfd import open_process
+
 # The numbers of seccomp, fsync, fdatasync and pwritev2.
 CALLS = {"x86_64": (317, 74, 75, 328), "aarch64": (277, 82, 83, 287)}
 # From linux/filter.h, linux/seccomp.h, linux/prctl.h and linux/fs.h.
@@ -71,7 +73,7 @@ def delay_syncs(listener: int, delay_s: float, pidfd: int) -> None:
 
 
 def main() -> None:
-    pidfd, listener = os.pidfd_open(os.getpid()), stop_syncs()
+    pidfd, listener = open_process(os.getpid()), stop_syncs()
     if os.fork():
         os.execvp(sys.argv[2], sys.argv[2:])
     # This process ends a moment after the program, and must not keep its file system busy.

@@ -19,8 +19,10 @@ from tests.integration.cluster.waiting import wait_until_online
 from tests.support.programs import need
 from tests.support.waiting import wait_until
 
-# Interpreter, server and client. Measured: 40 MB.
-RESIDENT_BYTES = 45_000_000
+# What a gateway may need beyond Python with its libraries, whose size depends on the build.
+# Measured: 8 MB beyond 33 with Python 3.11, and 9 MB beyond 39 with 3.14.
+OWN_BYTES = 11_500_000
+LIBRARIES = "import msgpack, prometheus_client, starlette.applications, uvicorn, zmq.asyncio"
 
 
 @pytest.fixture(scope="module")
@@ -136,6 +138,13 @@ def test_a_gateway_survives_its_node_and_needs_little_memory(
     finally:
         cluster.start()
     pid = spawn_gateways(cluster.directory)[0].http_pid
-    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
-    [resident] = [line.split()[1] for line in lines if line.startswith("VmRSS")]
-    assert int(resident) * 1024 < RESIDENT_BYTES
+    gateway = Path(f"/proc/{pid}/status").read_text()
+    program = f"{LIBRARIES}; print(open('/proc/self/status').read())"
+    libraries = subprocess.check_output([sys.executable, "-c", program], text=True)
+    assert resident_bytes(gateway) - resident_bytes(libraries) < OWN_BYTES
+
+
+def resident_bytes(status: str) -> int:
+    """Return the memory of a process, from the text of its /proc/PID/status."""
+    [resident] = [line.split()[1] for line in status.splitlines() if line.startswith("VmRSS")]
+    return int(resident) * 1024

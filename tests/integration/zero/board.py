@@ -17,6 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from bench.slow_sync import CONTINUE, NOTIFICATION_BYTES, RECEIVE, SEND, stop_syncs
+from raftpi.local_cluster.pidfd import open_process
 
 # Ranges, as owners of such cards report them.
 SYNC_S = (0.006, 0.010)
@@ -52,7 +53,7 @@ def serve_syncs(listener, pidfd):
 
 
 def main(cgroup, *command):
-    pidfd, listener = os.pidfd_open(os.getpid()), stop_syncs()
+    pidfd, listener = open_process(os.getpid()), stop_syncs()
     if os.fork():
         Path(cgroup, "cgroup.procs").write_text(str(os.getpid()))
         os.execvp(command[0], command)

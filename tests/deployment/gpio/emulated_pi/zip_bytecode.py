@@ -2,8 +2,7 @@
 
 Ansible sends its modules as zip archives of sources, which Python compiles again for each task. On
 an emulated processor this takes longer than everything else in a task. The cached files are named
-by the checksum of the source in the archive's directory. This replaces a method of zipimport in
-Python 3.11.
+by the checksum of the source in the archive's directory. This replaces a method of zipimport.
 """
 
 import marshal
@@ -41,7 +40,8 @@ def get_code(importer: zipimport.zipimporter, fullname: str) -> CodeType | None:
 def _cache_name(importer: zipimport.zipimporter, fullname: str) -> str | None:
     """Return a name that only the same source has, or None if the archive has no source."""
     base = importer.prefix + fullname.rpartition(".")[2]
-    files = importer._files  # type: ignore[attr-defined]  # Python 3.11's own
+    # Both are private. Python 3.13 replaced the attribute with the method.
+    files = importer._get_files() if hasattr(importer, "_get_files") else importer._files
     entry = files.get(f"{base}/__init__.py") or files.get(f"{base}.py")
     if entry is None:
         return None

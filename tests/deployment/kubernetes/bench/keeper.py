@@ -14,6 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from raftpi.local_cluster.pidfd import open_process
 from tests.deployment.kubernetes.bench import cgroups
 
 # The keeper holds a lock on this file for as long as it runs.
@@ -27,7 +28,7 @@ def keep(directory: Path, address: str, owner_pid: int | None) -> None:
     signalled, signals = os.pipe2(os.O_NONBLOCK)
     signal.set_wakeup_fd(signals)
     signal.signal(signal.SIGTERM, lambda *_: None)
-    ends = [signalled, *([os.pidfd_open(owner_pid)] if owner_pid else [])]
+    ends = [signalled, *([open_process(owner_pid)] if owner_pid else [])]
     groups = cgroups.below_own(f"raftpi-sandbox-{os.getpid()}")
     directory.mkdir(mode=0o755, parents=True)
     with (directory / RECORD).open("w") as record:
@@ -55,7 +56,7 @@ def _run(directory, address, groups, record, ends) -> None:
             facts = {"keeper": os.getpid(), "first": first, "groups": list(map(str, groups))}
             print(json.dumps(facts), file=record, flush=True)
             os.write(sys.stdout.fileno(), b"sealed\n")
-            select.select([*ends, os.pidfd_open(outer.pid)], [], [])
+            select.select([*ends, open_process(outer.pid)], [], [])
         finally:
             outer.kill()
             for group in groups:

@@ -14,6 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from raftpi.local_cluster.pidfd import open_process, send_signal
 from tests.deployment.boards.bench import shell
 from tests.deployment.boards.bench.shell import CommandFailed
 from tests.deployment.kubernetes.bench import cgroups, keeper, tools
@@ -92,8 +93,8 @@ class Sandbox:
         """End all its processes and delete its directory. Any other directory stays."""
         record = self._record()
         if record is not None:
-            process = os.pidfd_open(record["keeper"])
-            signal.pidfd_send_signal(process, signal.SIGTERM)
+            process = open_process(record["keeper"])
+            send_signal(process, signal.SIGTERM)
             select.select([process], [], [])
             os.close(process)
         if (self.directory / keeper.RECORD).exists():  # The machine was switched off meanwhile.
