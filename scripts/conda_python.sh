@@ -1,5 +1,6 @@
 #!/bin/sh
-# Install the newest supported Python from conda-forge in VENV/conda, for tests/project/wheel/test_conda.py.
+# Install the newest supported Python from conda-forge in VENV/conda, for `make test-newest` and
+# tests/project/wheel/test_conda.py.
 #
 #   scripts/conda_python.sh VENV
 #
@@ -20,5 +21,5 @@ for tool in micromamba mamba conda; do
     fi
     exit 0
 done
-echo "A test needs the Python of conda-forge. Install micromamba, mamba or conda." >&2
+echo "These tests need the Python of conda-forge. Install micromamba, mamba or conda." >&2
 exit 1

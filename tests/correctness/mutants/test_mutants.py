@@ -12,8 +12,11 @@ from tests.correctness.mutants import details, table
 from tests.correctness.mutants.catalogue import CATALOGUE
 from tests.correctness.mutants.caught import CAUGHT
 from tests.correctness.mutants.hunt import Catch, hunt_with_seeds, hunt_with_tests, seeds_for
+from tests.support.soak import soak_except
 
 SEED = "seed "
+# Of each kind of bug, one that the simulator finds and one that a test finds.
+EXAMPLES = {(CATALOGUE[name].kind, by.startswith(SEED)): name for name, by in CAUGHT.items()}
 
 
 def test_every_mutant_is_caught_by_something() -> None:
@@ -51,7 +54,7 @@ def hunt_again(name: str) -> Catch:
 @pytest.mark.slow
 @pytest.mark.alone
 @pytest.mark.limit_s(900)
-@pytest.mark.parametrize("name", sorted(CAUGHT))
+@pytest.mark.parametrize("name", soak_except(EXAMPLES.values(), sorted(CAUGHT)))
 def test_what_caught_a_mutant_still_does(name: str, catches: dict[str, Catch]) -> None:
     by = catches[name].by
     assert by if CAUGHT[name].startswith(SEED) else by == CAUGHT[name]

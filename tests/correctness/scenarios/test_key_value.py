@@ -10,6 +10,7 @@ from raftpi.verification.sim.client import VirtualClient, Workload
 from raftpi.verification.sim.network import NetworkConditions
 from raftpi.verification.sim.virtual_time import SeededRandom
 from tests.correctness.scenarios.lab import SECOND_US, UNRELIABLE, Lab
+from tests.support.soak import soak_except
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,26 +84,28 @@ class Service:
         assert report.verdict is SearchResult.LINEARIZABLE, report.text
 
 
+TRIALS = [
+    Trial(clients=1),
+    Trial(clients=5),
+    Trial(clients=20),
+    Trial(clients=5, unreliable=True),
+    Trial(clients=1, partitions=True),
+    Trial(clients=5, partitions=True),
+    Trial(clients=5, unreliable=True, partitions=True),
+    Trial(clients=1, restarts=True),
+    Trial(clients=5, restarts=True, partitions=True),
+    Trial(clients=5, unreliable=True, restarts=True, partitions=True),
+    Trial(clients=5, snapshots=True, restarts=True),
+    Trial(clients=5, snapshots=True, unreliable=True, restarts=True, partitions=True),
+    Trial(servers=7, clients=15, unreliable=True, restarts=True, partitions=True),
+    Trial(servers=7, clients=15, snapshots=True, unreliable=True, restarts=True, partitions=True),
+]
+ALL_FAULTS = [one for one in TRIALS if one.servers == 5 and one.unreliable and one.restarts]
+
+
 @pytest.mark.parametrize(
     "trial",
-    [
-        Trial(clients=1),
-        Trial(clients=5),
-        Trial(clients=20),
-        Trial(clients=5, unreliable=True),
-        Trial(clients=1, partitions=True),
-        Trial(clients=5, partitions=True),
-        Trial(clients=5, unreliable=True, partitions=True),
-        Trial(clients=1, restarts=True),
-        Trial(clients=5, restarts=True, partitions=True),
-        Trial(clients=5, unreliable=True, restarts=True, partitions=True),
-        Trial(clients=5, snapshots=True, restarts=True),
-        Trial(clients=5, snapshots=True, unreliable=True, restarts=True, partitions=True),
-        Trial(servers=7, clients=15, unreliable=True, restarts=True, partitions=True),
-        Trial(
-            servers=7, clients=15, snapshots=True, unreliable=True, restarts=True, partitions=True
-        ),
-    ],
+    soak_except([TRIALS[0], *ALL_FAULTS], TRIALS),
     ids=lambda t: " ".join(
         [f"{t.servers} servers {t.clients} clients"]
         + [n for n in ("unreliable", "partitions", "restarts", "snapshots") if getattr(t, n)]

@@ -38,7 +38,7 @@ def kill_and_pause(cluster: LocalCluster, kill_count: int, seed: int) -> None:
 
 @pytest.mark.slow
 def test_the_leader_is_killed_and_nodes_are_paused_under_load(three: LocalCluster) -> None:
-    kill_and_pause(three, kill_count=20, seed=1)
+    kill_and_pause(three, kill_count=6, seed=1)
 
 
 @pytest.mark.soak

@@ -80,7 +80,7 @@ def write(store, index, operation, key, **fields):
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 9))]
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in range(1, 9))]
 )
 def test_random_writes_with_repeats_and_replays_agree_with_the_model(seed):
     store, model, codes = Store(), Model(), set()

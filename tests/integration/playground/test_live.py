@@ -18,6 +18,7 @@ from tests.integration.playground.conftest import StaticServer, serving
 from tests.integration.playground.examples import path_of
 from tests.integration.playground.live_page import LivePage, in_cpython, link_to
 from tests.integration.playground.visitor import STAGE, Visitor
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
@@ -120,7 +121,7 @@ def live(visitor: Visitor) -> Iterator[LivePage]:
 # --- lessons ------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("name", LESSONS)
+@pytest.mark.parametrize("name", soak_except(["write", "figure-8"], LESSONS))
 def test_a_lesson_plays_to_its_end(live: LivePage, name: str) -> None:
     expected = in_cpython(f"lesson={name}")
     live.button("Lessons").click()

@@ -22,6 +22,7 @@ from tests.integration.playground.visitor import (
     expect_leader,
     headline,
 )
+from tests.support.soak import soak_except
 
 # A busy machine elects leaders again and again, for the timeouts are those of a wired network.
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
@@ -34,7 +35,6 @@ DISPLAYS = {
     "light": {"viewport": STAGE, "color_scheme": "light"},
     "phone": {"viewport": PHONE, "color_scheme": "dark", "has_touch": True, "is_mobile": True},
 }
-SEED_COUNT = 20
 SIMULATE = """
 import json
 from raftpi.verification.sim.run import run_seed
@@ -97,7 +97,7 @@ def test_what_was_confirmed_survives_the_leader_and_a_reload(visit: Visit) -> No
     assert set(keys) == {*before, *after}
 
 
-@pytest.mark.parametrize("display", DISPLAYS)
+@pytest.mark.parametrize("display", soak_except(["light", "phone"], DISPLAYS))
 def test_a_visitor_kills_the_leader_and_reads_what_happens(
     visit: Visit, display: str, tmp_path: Path
 ) -> None:
@@ -232,10 +232,13 @@ def test_it_starts_without_the_snapshot(visit: Visit, server: StaticServer) -> N
     expect_leader(visit().page, timeout_ms=60_000)  # it has to compile all modules
 
 
-def test_simulated_runs_are_the_same_as_with_cpython(visit: Visit, server: StaticServer) -> None:
+@pytest.mark.parametrize("seed_count", soak_except([4], [4, 20]))
+def test_simulated_runs_are_the_same_as_with_cpython(
+    visit: Visit, server: StaticServer, seed_count: int
+) -> None:
     # This page starts no cluster, which would need the processors too.
     page = visit(server.url + "replay.html?recording=rogue").page
-    seeds = range(SEED_COUNT)
+    seeds = range(seed_count)
     # The workers go on while this process simulates the same runs.
     page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])
     expected = [run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in seeds]

@@ -17,6 +17,7 @@ from raftpi.demo.text import USAGE
 from raftpi.errors import Unavailable
 from raftpi.local_cluster.processes import DaemonDied
 from tests.support.fake_feeds import FakeSession, make_status
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
@@ -92,7 +93,7 @@ def test_three_panels_are_side_by_side_on_80_columns() -> None:
 
 
 @pytest.mark.parametrize("size", [(40, 24), (45, 30), (40, 14), (120, 40), (60, 20)])
-@pytest.mark.parametrize("count", [1, 3, 5, 7])
+@pytest.mark.parametrize("count", soak_except([3, 7], [1, 3, 5, 7]))
 def test_every_size_shows_all_nodes_and_keys(size: tuple[int, int], count: int) -> None:
     async def act(pilot: Pilot[None], demo: FakeSession) -> None:
         text = await until(pilot, "leads term 4")

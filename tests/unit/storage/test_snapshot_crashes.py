@@ -7,6 +7,7 @@ import pytest
 
 from raftpi.errors import StorageFailure
 from raftpi.raft.ready import Batch
+from tests.support.soak import soak_except
 from tests.unit.storage.memory_disk import MemoryDisk, PowerCut
 from tests.unit.storage.script import batch, bootstrap_entry, command
 from tests.unit.storage.snapshot_script import (
@@ -31,6 +32,7 @@ few_or_many = pytest.mark.parametrize(
     ],
 )
 lives = pytest.mark.parametrize("life", sorted(LIVES))
+some_lives = pytest.mark.parametrize("life", soak_except(["received"], sorted(LIVES)))
 
 
 @cache
@@ -90,7 +92,7 @@ def test_after_a_power_cut_at_any_effect_the_acknowledged_state_is_recovered(
 
 @pytest.mark.slow
 @few_or_many
-@lives
+@some_lives
 def test_what_a_start_after_a_kill_recovers_survives_a_power_cut(
     life: str, keeps: tuple[float, ...]
 ) -> None:
@@ -103,7 +105,7 @@ def test_what_a_start_after_a_kill_recovers_survives_a_power_cut(
 
 
 @pytest.mark.slow
-@lives
+@some_lives
 def test_after_an_error_at_any_effect_the_acknowledged_state_is_recovered(life: str) -> None:
     for count in range(effects_of(life)):
         disk = MemoryDisk()
@@ -121,7 +123,7 @@ def test_after_an_error_at_any_effect_the_acknowledged_state_is_recovered(life: 
     "step", [pytest.param(23, id="some"), pytest.param(1, id="all", marks=pytest.mark.soak)]
 )
 @pytest.mark.parametrize("killed", [False, True])
-@lives
+@some_lives
 def test_a_power_cut_at_any_effect_of_a_recovery_from_crashes(
     life: str, killed: bool, step: int
 ) -> None:

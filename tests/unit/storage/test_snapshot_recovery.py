@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from raftpi.errors import DamagedData, RaftpiError
+from tests.support.soak import soak_except
 from tests.unit.storage.memory_disk import MemoryDisk
 from tests.unit.storage.script import batch, bootstrap_entry, changed, command, do_all_maintenance
 from tests.unit.storage.snapshot_script import (
@@ -212,13 +213,7 @@ def test_the_current_configuration_survives_the_deletion_of_its_segment() -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "life",
-    [
-        pytest.param(life, marks=pytest.mark.soak) if life == "replaced" else life
-        for life in sorted(LIVES)
-    ],
-)
+@pytest.mark.parametrize("life", soak_except(["own"], sorted(LIVES)))
 def test_every_flipped_byte_of_a_directory_is_refused_or_harmless(life: str) -> None:
     disk = MemoryDisk()
     account = Account()

@@ -9,6 +9,7 @@ from raftpi.verification.search.scenarios import SCENARIOS, Scenario, learning, 
 from raftpi.verification.search.shorten import replay, shorten
 from raftpi.verification.search.state_space import StateSpace
 from raftpi.verification.search.walks import walk
+from tests.support.soak import soak_except
 from tests.unit.verification.search import bugs
 
 UPGRADE = SCENARIOS["upgrade"]
@@ -55,8 +56,14 @@ def test_a_quick_scenario_shows_it(
     ("start", "interventions"),
     [
         (learning, {"transfer": 1}),
-        (SCENARIOS["replacement"].start, {"replace": 1, "transfer": 1}),
-        (new_cluster, {"election timeout": 1, "replace": 1, "transfer": 1}),
+        pytest.param(
+            SCENARIOS["replacement"].start, {"replace": 1, "transfer": 1}, marks=pytest.mark.soak
+        ),
+        pytest.param(
+            new_cluster,
+            {"election timeout": 1, "replace": 1, "transfer": 1},
+            marks=pytest.mark.soak,
+        ),
     ],
 )
 def test_the_old_shortcut_is_found_from_further_away(
@@ -70,7 +77,7 @@ def test_the_old_shortcut_is_found_from_further_away(
 # Two of three seeds take longer. A change of the algorithm changes the walks, so it may need other
 # seeds.
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [2, 11, 14, 15, 23])
+@pytest.mark.parametrize("seed", soak_except([2], [2, 11, 14, 15, 23]))
 def test_random_walks_find_the_old_shortcut(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     bugs.old_shortcut(monkeypatch)
     scenario = SCENARIOS["anything"]

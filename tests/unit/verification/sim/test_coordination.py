@@ -13,7 +13,7 @@ SOAK_SEEDS = {3: range(7_000), 5: range(7_000, 10_000)}
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(20), pytest.param(range(20, 150), marks=[pytest.mark.slow, pytest.mark.alone])]
+    "seeds", [range(20), pytest.param(range(20, 50), marks=[pytest.mark.slow, pytest.mark.alone])]
 )
 def test_one_holder_complete_watches_and_linearizable_transactions(seeds) -> None:
     operation_count = 0

@@ -14,7 +14,6 @@ from raftpi.verification.sim.network import NetworkConditions
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.progress_run import needed_bytes_of
 from raftpi.verification.sim.run import run_seed, run_seeds
-from tests.correctness.mutants.hunt import SEED_COUNT
 from tests.unit.node.test_node import put
 
 PROGRESS = PlanOverrides(progress=True)
@@ -26,7 +25,7 @@ LOCKS = PlanOverrides(progress=True, coordination=True)
     ("count", "jobs"),
     [
         (6, 1),
-        pytest.param(SEED_COUNT, 1, marks=pytest.mark.slow),
+        pytest.param(12, 1, marks=pytest.mark.slow),
         pytest.param(3_000, os.cpu_count(), marks=pytest.mark.soak),
     ],
     ids=["quick", "slow", "soak"],
