@@ -59,6 +59,7 @@ class AddressFinder:
         """`poller` reports the end of a lookup. `hints` is None without keys."""
         self._poller = poller
         self._hints = hints or AddressHints()
+        self._expects_report = hints is not None
         self._resolver: Resolver | None = None
         self._resolved: dict[str, tuple[str, ...]] = {}
         # When the running lookup of each name began.
@@ -89,8 +90,13 @@ class AddressFinder:
                 self._asked_us.pop(host, None)
                 self._resolved[host] = addresses
 
-    def is_resolving(self, search: Search, now_us: int) -> bool:
-        """Return whether to wait for a lookup. Rather than wait long, try known addresses again."""
+    def expects_address(self, search: Search, now_us: int) -> bool:
+        """Return whether to wait for a lookup, or for the first answer of another node.
+
+        Rather than wait long, the known addresses are tried again.
+        """
+        if search.host and self._expects_report and now_us < search.began_us + LOOKUP_WAIT_US:
+            return True
         asked_us = self._asked_us.get(search.host)
         has_tried = search.waited_ms or search.wrong_keys
         return asked_us is not None and (not has_tried or now_us < asked_us + SLOW_LOOKUP_US)
@@ -102,6 +108,7 @@ class AddressFinder:
 
     def report(self, addresses: Iterable[tuple[str, str]]) -> None:
         """Take `DiscoverReply.addresses`."""
+        self._expects_report = False
         for host, address in addresses:
             self._hints.reread()  # or the other addresses in the file would be overwritten
             self._hints.report(host, address)

@@ -120,6 +120,13 @@ def test_one_address_is_enough(cluster, key, names):
         assert [status.id for status in client.status()] == [1, 2, 3]
 
 
+def test_a_survey_waits_for_the_addresses_that_the_local_node_knows(cluster, key, names):
+    names.addresses = {}
+    others = [cluster.endpoint(node_id, "client") for node_id in (1, 2)]
+    with Client([*others, f"ipc://{cluster.home(3)}/run/client.sock"], key=key) as client:
+        assert [status.id for status in client.status()] == [1, 2, 3]
+
+
 def test_with_stored_addresses_no_name_is_looked_up_and_nothing_is_written(key, names):
     store(key, RIGHT, RIGHT, f"{RIGHT}  # as it was")
     put(key)
