@@ -30,6 +30,7 @@ from raftpi.doctor.network import (
     interfaces_to,
     judge_cluster,
     judge_peers,
+    proven_hints,
     reach_all,
     wifi_interfaces,
     worst_delay_us,
@@ -103,7 +104,7 @@ def problem_count(results: list[CheckResult]) -> int:
 
 def _check_network(config: Config, config_path: Path, board: HostSystem) -> NetworkFacts:
     survey = ask_members(config, config_path, board)
-    reached = reach_all(endpoints_to_reach(config), survey.hints)
+    reached = reach_all(endpoints_to_reach(config), proven_hints(config, survey))
     addresses = [reach.address for reach in reached.values() if reach.address]
     return NetworkFacts(
         reached=reached,

@@ -52,12 +52,15 @@ class ConnectResult:
 
 
 def reach_all(
-    endpoints: Sequence[str], hints: AddressHints | None = None
+    endpoints: Sequence[str], hints: Mapping[str, AddressHints | None] | None = None
 ) -> dict[str, ConnectResult]:
-    """Connect to all endpoints in parallel, `ATTEMPT_COUNT` times each, until the deadline."""
+    """Connect to all endpoints in parallel, `ATTEMPT_COUNT` times each, until the deadline.
+
+    `hints` is the result of `proven_hints`.
+    """
     hosts = set(map(name_in, endpoints)) - {""}
     _run_all([partial(look_up, host) for host in hosts])
-    probes = [_Probe(endpoint, hints) for endpoint in endpoints]
+    probes = [_Probe(endpoint, (hints or {}).get(endpoint)) for endpoint in endpoints]
     _run_all([probe.run for probe in probes])
     return {probe.endpoint: probe.result() for probe in probes}
 
@@ -333,6 +336,16 @@ def ask_members(config: Config, config_path: Path, board: HostSystem) -> Cluster
         may_ask_all=may_ask_all,
         hints=key.file.hints if key else None,
     )
+
+
+def proven_hints(config: Config, survey: ClusterSurvey) -> dict[str, AddressHints | None]:
+    """Return the stored addresses for the endpoints of members that have proved their keys.
+
+    Any device may have the last address of another member, so its ports would show nothing.
+    """
+    answered = {status.id for status in survey.statuses}
+    members = [member for member in config.members if member.id in answered]
+    return {endpoint: survey.hints for one in members for endpoint in (one.peer, one.client)}
 
 
 def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:

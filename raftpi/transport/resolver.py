@@ -91,6 +91,11 @@ def is_looking_up() -> bool:
     return bool(_running)
 
 
+def failed_names() -> list[str]:
+    """Return the names whose last lookup in this process has failed."""
+    return list(_failed)
+
+
 def name_problem(host: str) -> str:
     """Return why this process cannot resolve a name now, or "". It asks no name server."""
     if host in _failed:

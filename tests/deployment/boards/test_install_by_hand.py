@@ -134,6 +134,6 @@ def test_install_use_and_uninstall(board: Board) -> None:
     (uninstall,) = blocks(OPERATIONS, "sh", "userdel")
     as_anna(board, uninstall)
     left = board.run(
-        "find", "/etc", "/opt", "/usr", "/var/lib", "-name", "raftpi*", "-prune"
+        "find", "/etc", "/opt", "/usr", "/var/lib", "/var/cache", "-name", "raftpi*", "-prune"
     ).split()
     assert left == ["/var/lib/raftpi-backup"]

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 from contextlib import ExitStack, closing
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +16,7 @@ from raftpi.client import Client
 from raftpi.client.tools.cluster_monitor import open_status_feeds
 from raftpi.errors import Unavailable
 from raftpi.recovery.presence import Presence, probe_boards
+from raftpi.transport import resolver
 from raftpi.transport.keys import format_trust, make_key_pair
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.support.name_server import SILENT, name_server, wait_until_saved
@@ -221,6 +223,19 @@ def test_a_command_waits_for_a_slow_name_beyond_its_default_timeout(key, names, 
     monkeypatch.setattr(connection, "TIMEOUT_S", 2.0)
     store(key, OTHER, OTHER, OTHER)
     assert main([*words, "--key", str(key)]) == 0
+
+
+def test_a_watched_status_forgets_a_name_that_resolves_again(key, names, monkeypatch):
+    def pause(_):
+        wait_until(lambda: not resolver.name_problem("pi3.local"), "the name is looked up again")
+        raise KeyboardInterrupt
+
+    names.addresses = {}
+    resolver.look_up("pi3.local")
+    names.addresses = {"pi3.local": [RIGHT]}
+    store(key, RIGHT, RIGHT, RIGHT)
+    monkeypatch.setattr("raftpi.cli.commands.status.time", SimpleNamespace(sleep=pause))
+    assert main(["status", "--watch", "--key", str(key)]) == 130
 
 
 def test_a_command_does_not_wait_at_its_exit_for_a_lookup(key):

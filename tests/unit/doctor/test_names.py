@@ -4,11 +4,19 @@ import socket
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from raftpi.doctor.finding import CheckResult, Severity
-from raftpi.doctor.network import endpoints_to_reach, find_causes, judge_peers, reach_all
+from raftpi.doctor.network import (
+    ClusterSurvey,
+    endpoints_to_reach,
+    find_causes,
+    judge_peers,
+    proven_hints,
+    reach_all,
+)
 from raftpi.transport.address_hints import AddressHints
 from tests.support.fake_network import FakeNetwork, fake_network
 from tests.unit.doctor.configs import config_in
@@ -23,7 +31,7 @@ def network() -> Iterator[FakeNetwork]:
 def results(
     tmp_path: Path, domain: str = "local", hints: AddressHints | None = None
 ) -> dict[str, CheckResult]:
-    """Check members that all listen on 127.0.0.1."""
+    """Check members that all listen on 127.0.0.1. Only pi2 has sent its status."""
     config = config_in(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as server:
         end = f"{domain}:{server.getsockname()[1]}"
@@ -32,7 +40,8 @@ def results(
             for one in config.members
         )
         config = replace(config, members=members)
-        reached = reach_all(endpoints_to_reach(config), hints)
+        survey = ClusterSurvey(statuses=(SimpleNamespace(id=2),), hints=hints)
+        reached = reach_all(endpoints_to_reach(config), proven_hints(config, survey))
     causes = find_causes(config, reached, hints)
     return {one.name: one for one in judge_peers(config, reached, causes)}
 
@@ -52,6 +61,7 @@ def test_a_lookup_that_hangs_is_advice_if_the_stored_address_answers(
 ) -> None:
     network.is_slow, hints = True, AddressHints()
     hints.confirm("pi2.lan", "127.0.0.1")
+    hints.confirm("pi3.lan", "127.0.0.1")  # another device has it now
     pi2, pi3 = results(tmp_path, "lan", hints).values()
     assert (pi2.severity, pi3.severity) == (Severity.ADVICE, Severity.PROBLEM)
     assert pi2.text.startswith("answers at 127.0.0.1, but ")
