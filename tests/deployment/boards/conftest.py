@@ -10,6 +10,7 @@ from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.clock import now_us
 from tests.deployment.boards.deployment import Deployment
+from tests.deployment.boards.measurements import Measurements
 
 TABLE_VARIABLE = "RAFTPI_SHOW_TABLE"
 # It measures the memory of the processes before anything is stored.
@@ -18,6 +19,7 @@ FIRST = "test_deploy.py"
 # last one, the status poller does not know the new key of a board.
 LAST = ("test_damaged_log.py", "test_empty_data_directory.py")
 CLUSTER = pytest.StashKey[BoardCluster]()
+TABLE = pytest.StashKey[Measurements]()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -36,6 +38,7 @@ def pytest_terminal_summary(
     """Print the table, and write it to the file in RAFTPI_SHOW_TABLE."""
     cluster = config.stash.get(CLUSTER, None)
     lines = cluster.table.lines() if cluster is not None else []
+    lines += config.stash.get(TABLE, Measurements()).lines()
     if not lines:
         return
     terminalreporter.section("measured on virtual boards")
@@ -78,6 +81,12 @@ def cluster(
     deployment.copy_public_keys(bench.boards()[0])
     with cluster.watching():
         yield cluster
+
+
+@pytest.fixture
+def table(pytestconfig: pytest.Config) -> Measurements:
+    """Return the table for tests that do not use the shared cluster."""
+    return pytestconfig.stash.setdefault(TABLE, Measurements())
 
 
 @pytest.fixture

@@ -7,17 +7,19 @@ import select
 import shutil
 import signal
 import subprocess
+import tempfile
 import termios
 import time
 from pathlib import Path
 
-from tests.deployment.boards.bench.shell import run
-from tests.deployment.boards.bench.ssh import bench_command
+from tests.deployment.boards.bench.board import Board
 from tests.project.wheel.built import copy_tree, pip
 
-USER, UID = "anna", 47_011
+USER = "anna"
+HOME = f"/home/{USER}"
+CLONE = f"{HOME}/raftpi"
 PASSPHRASE, PASSWORD = "open sesame", "a 'secret' $word"
-PYTHON = "/usr/bin/python3"
+PACKAGES = "/srv/packages"
 ESCAPE = re.compile(r"\x1b\[[0-9;?<>=$ ]*[A-Za-z]|\r")
 
 
@@ -76,35 +78,43 @@ class Terminal:
         return True
 
 
-class Laptop:
-    """The user exists only for her own commands, which see another /etc/passwd."""
+def as_user(computer: Board, *words: str) -> list[str]:
+    """Return the command that runs `words` on a board or the laptop, as the owner."""
+    user = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups"]
+    login = [f"HOME={HOME}", f"PATH={HOME}/.local/bin:/usr/local/bin:/usr/bin", "LANG=C.UTF-8"]
+    return computer.container_command(*user, "env", *login, *words)
 
-    def __init__(self, directory: Path) -> None:
-        directory.chmod(0o755)
-        self.home = directory / USER
-        self.clone = copy_tree(self.home / "raftpi")
-        self._passwd = directory / "passwd"
-        account = f"{USER}:x:{UID}:{UID}::{self.home}:/bin/bash\n"
-        self._passwd.write_text(account + Path("/etc/passwd").read_text())
+
+class Laptop:
+    """Her account on a running container with the system of the boards."""
+
+    def __init__(self, computer: Board) -> None:
+        self.computer = computer
+        computer.run("useradd", "--create-home", "--shell=/bin/bash", USER)
+        self.home = computer.path(HOME)
+        self.clone = copy_tree(computer.path(CLONE))
+        computer.run("chown", "-R", f"{USER}:", HOME)
         # The network of the boards has no internet, so a directory stands in for the package index.
-        self._packages = directory / "packages"
-        source = shutil.copytree(self.clone, directory / "source")
-        wanted = ["setuptools", "wheel", "ansible-core", f"{source}[demo]"]
-        pip("--python", PYTHON, "download", "--dest", self._packages, *wanted)
-        run(["chown", "-R", f"{UID}:{UID}", self.home])
+        version = computer.run("python3", "--version").split()[1]
+        options = ["--python-version", version, "--only-binary=:all:"]
+        with tempfile.TemporaryDirectory() as directory:
+            source, packages = copy_tree(Path(directory, "source")), Path(directory, "packages")
+            wanted = ["setuptools", "wheel", "ansible-core", f"{source}[demo]"]
+            pip("download", *options, "--dest", packages, *wanted)
+            shutil.copytree(packages, computer.path(PACKAGES))
         self.run("git init -q && git add -A")
         self.run(f"ssh-keygen -q -t ed25519 -N '{PASSPHRASE}' -f ~/.ssh/id_ed25519")
         self.public_key = (self.home / ".ssh/id_ed25519.pub").read_text()
 
     def start(self, script: str, password: str = PASSWORD) -> Terminal:
         """Type commands into a new terminal, in the directory of the clone."""
-        mount = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"']
-        user = ["setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups"]
-        login = [f"HOME={self.home}", "PATH=/usr/bin:/bin", "LANG=C.UTF-8", "TERM=xterm-256color"]
-        index = ["PIP_NO_INDEX=1", f"PIP_FIND_LINKS={self._packages}"]
-        shell = ["env", "-i", "--default-signal", f"--chdir={self.clone}", *login, *index, "bash"]
-        words = [*mount, str(self._passwd), *user, *shell, "-ec", script]
-        return Terminal(bench_command(words), password)
+        # ~/.local/bin did not exist when she logged in.
+        login = ["PATH=/usr/bin:/bin", "TERM=xterm-256color"]
+        index = ["PIP_NO_INDEX=1", f"PIP_FIND_LINKS={PACKAGES}"]
+        shell = ["env", "--default-signal", f"--chdir={CLONE}", *login, *index, "bash"]
+        words = as_user(self.computer, *shell, "-ec", script)
+        # If Ctrl-C ended nsenter, the terminal would hang up.
+        return Terminal(["env", "--ignore-signal=INT", *words], password)
 
     def run(self, script: str, password: str = PASSWORD, *, fails: bool = False) -> str:
         """Run commands to their end, and return what the terminal has shown."""

@@ -3,30 +3,32 @@
 She has OpenSSH's defaults, a key with a passphrase, and sudo with a password.
 """
 
-import json
 import re
 import subprocess
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.deployment.boards.bench import network
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
-from tests.deployment.boards.bench.inventory import disk_variables
-from tests.deployment.boards.bench.shell import run
+from tests.deployment.boards.household import (
+    BOARDS,
+    GUIDE,
+    MAKE_BOARDS,
+    Household,
+    addresses_of,
+    create_host_keys,
+    new_household,
+)
 from tests.deployment.boards.laptop import PASSWORD, USER, Laptop
+from tests.deployment.boards.measurements import Measurements
+from tests.deployment.boards.outage import assert_all_works_with_a_silent_name_server
 from tests.deployment.boards.recap import changes
 from tests.project.docs.blocks import blocks
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
-GUIDE = "HARDWARE_SETUP.md"
-# pi1 to pi3 belong to the cluster of the other tests.
-NUMBERS = (11, 12, 13)
-MAKE_BOARDS = re.sub(r"pi(\d)", r"pi1\1", blocks(GUIDE, "sh", "make boards BOARDS")[0])
 (FIRST_COMMANDS,) = blocks(GUIDE, "sh", "cat ~/.config/raftpi/token")
 HOLD_APT_LOCK = (
     "import fcntl; f = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(f, 2); input()"
@@ -34,33 +36,14 @@ HOLD_APT_LOCK = (
 
 
 @pytest.fixture
-def laptop(bench: Bench) -> Iterator[Laptop]:
-    """Return her computer, while three boards run as Raspberry Pi Imager leaves them."""
-    boards = [Board(number) for number in NUMBERS]
-    # Only root may enter the directories of pytest.
-    with tempfile.TemporaryDirectory() as directory:
-        try:
-            laptop = Laptop(Path(directory))
-            if variables := disk_variables():
-                laptop.run(
-                    "mkdir ansible/group_vars; cd ansible/group_vars\n"
-                    f"echo '{json.dumps(variables)}' > all.json; git add ."
-                )
-            bench.power(boards)
-            for board in boards:
-                board.run("useradd", "--create-home", "--groups=sudo", "--shell=/bin/bash", USER)
-                run(board.container_command("chpasswd"), input_text=f"{USER}:{PASSWORD}\n")
-                board.path(f"/home/{USER}/.ssh").mkdir()
-                board.path(f"/home/{USER}/.ssh/authorized_keys").write_text(laptop.public_key)
-                create_host_keys(board)
-            yield laptop
-        finally:
-            for board in boards:
-                board.remove()
+def household(bench: Bench, tmp_path: Path) -> Iterator[Household]:
+    with new_household(tmp_path) as household:
+        yield household
 
 
-def create_host_keys(board: Board) -> None:
-    board.run("sh", "-c", "rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl restart ssh")
+@pytest.fixture
+def laptop(household: Household) -> Laptop:
+    return household.laptop
 
 
 def own_files(laptop: Laptop) -> dict[str, bytes]:
@@ -68,7 +51,9 @@ def own_files(laptop: Laptop) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in paths}
 
 
-def test_two_commands_lead_to_a_failover_on_the_screen(laptop: Laptop) -> None:
+def test_two_commands_lead_to_a_failover_on_the_screen(
+    household: Household, laptop: Laptop, table: Measurements
+) -> None:
     printed = laptop.run(MAKE_BOARDS)
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)
     assert FIRST_COMMANDS.partition("#")[0].strip() in printed
@@ -82,19 +67,13 @@ def test_two_commands_lead_to_a_failover_on_the_screen(laptop: Laptop) -> None:
     (address,) = re.findall(r"Dashboard: (\S+)", printed)
     assert laptop.run(f"curl -so /dev/null -w '%{{http_code}}' {address}") == "401"
     assert "<html" in laptop.run(f"curl -fsS -H 'Authorization: Bearer {token}' {address}")
-    Board(NUMBERS[0]).run("systemctl", "is-active", "raftpi-backup.timer")
+    BOARDS[0].run("systemctl", "is-active", "raftpi-backup.timer")
 
-    with laptop.start(blocks(GUIDE, "sh", "make show")[0]) as screen:
-        screen.wait_for("Writes paused for at most", 60)
-        (leader,) = re.findall(r"\bpi(\d+) +leader", laptop.run("~/.local/bin/raftpi status"))
-        network.pull(int(leader))
-        screen.wait_for(f"Failover: pi{leader} has left", 60)
-        screen.wait_for(r"(?s)Failover:.*All \d+ confirmed writes were read back", 60)
-        network.plug(int(leader))
-        screen.wait_for(f"pi{leader} is back", 60)
-        screen.type("q")
-        assert screen.finish(60) == 0
+    household.pull_a_cable_in_the_show()
     assert "raftpi/" not in laptop.run("~/.local/bin/raftpi list raftpi/ 2>/dev/null")
+
+    # A test of its own would have to install the boards again.
+    assert_all_works_with_a_silent_name_server(household, table)
 
 
 @pytest.mark.soak
@@ -102,18 +81,19 @@ def test_all_problems_are_reported_at_once(laptop: Laptop) -> None:
     laptop.run("ssh-keyscan pi12.local > ~/.ssh/known_hosts")
     create_host_keys(Board(12))
     Board(13).run("rm", "/usr/bin/python3")
-    boards = f"pi11.local pi12.local pi13.local pi14.local {Board(11).address} bert@pi13"
+    first, third = min(addresses_of(Board(11))), min(addresses_of(Board(13)))
+    boards = f"pi11.local pi12.local pi13.local pi14.local {first} bert@{third}"
     printed = laptop.run(f"make boards BOARDS='{boards}'", "wrong", fails=True)
     for expected in (
         "pi11.local: sudo does not work (.*Incorrect sudo password)",
         "pi12.local: its host key has changed.*\n.*ssh-keygen -R pi12.local",
         "pi13.local: Debian .* has no Python",
         "pi14.local: it is not reachable",
-        f"{Board(11).address}: it is the same board as pi11.local",
-        "pi13: the login was refused .*\n.*ssh-copy-id bert@pi13",
+        f"{first}: it is the same board as pi11.local",
+        f"{third}: the login was refused .*\n.*ssh-copy-id bert@{third}",
     ):
         assert re.search(expected, printed), printed
-    without_terminal = laptop.run(f"make boards BOARDS={Board(13).address} </dev/null", fails=True)
+    without_terminal = laptop.run(f"make boards BOARDS={third} </dev/null", fails=True)
     assert "needs its passphrase" in without_terminal
     assert not (laptop.clone / "ansible/inventory.yml").exists()
     assert not (laptop.home / ".config").exists()
@@ -136,7 +116,7 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     assert begun.items() < complete.items()
 
     again = laptop.run(MAKE_BOARDS)
-    assert again.count("changed=0") == len(NUMBERS), changes(again)
+    assert again.count("changed=0") == len(BOARDS), changes(again)
     assert "is never overwritten" in laptop.run("make boards BOARDS=pi11.local", fails=True)
     assert own_files(laptop) == complete
 
@@ -148,4 +128,4 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     assert "bert" in laptop.run("make boards", fails=True)
     assert Board(11).attempt("id", "bert").returncode != 0
     inventory.unlink()
-    assert laptop.run(MAKE_BOARDS, fails=True).count("is already installed") == len(NUMBERS)
+    assert laptop.run(MAKE_BOARDS, fails=True).count("is already installed") == len(BOARDS)

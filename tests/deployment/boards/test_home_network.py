@@ -16,6 +16,7 @@ from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.conftest import CLUSTER
 from tests.deployment.boards.deployment import Deployment
+from tests.deployment.boards.household import addresses_of
 from tests.deployment.boards.owner import Owner
 from tests.support.waiting import wait_until
 
@@ -36,15 +37,10 @@ def owner(
     with running(home_network.router_command(bench.numbers()), directory / "router.log"):
         for board in bench.boards():
             cluster.deployment.install_recording_pins(board)
-            home_network.enable_services(board)
+            home_network.enable_network_manager(board)
             home_network.cut_power(board)
         bench.power(bench.boards())
         yield Owner(cluster, directory)
-
-
-def addresses_of(board: Board) -> set[str]:
-    links = json.loads(board.run("ip", "-4", "-json", "address", "show", "eth0"))
-    return {found["local"] for link in links for found in link["addr_info"]}
 
 
 def assert_settled(owner: Owner) -> None:
@@ -132,7 +128,7 @@ def test_the_addresses_survive_a_power_cut(owner: Owner) -> None:
     for board in boards:
         home_network.cut_power(board)
     for board in boards:
-        board.power_on(list(owner.addresses))
+        board.power_on()
     assert_settled(owner)
 
 

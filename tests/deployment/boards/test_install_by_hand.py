@@ -26,9 +26,6 @@ HOME = "/home/anna"
 # Files that Raspberry Pi OS has, and pins for a board that has none.
 SYSTEM_FILES = {
     "/etc/sudoers.d/anna": "anna ALL=(ALL) NOPASSWD:ALL\n",
-    "/usr/lib/systemd/journald.conf.d/40-rpi-volatile-storage.conf": (
-        "[Journal]\nStorage=volatile\n"
-    ),
     "/etc/systemd/system/raftpi-led.service.d/pins.conf": (
         "[Service]\nEnvironment=GPIOZERO_PIN_FACTORY=mock\n"
     ),
@@ -45,7 +42,6 @@ def board(bench: Bench) -> Iterator[Board]:
         for path, text in SYSTEM_FILES.items():
             board.path(path).parent.mkdir(parents=True, exist_ok=True)
             board.path(path).write_text(text)
-        board.run("systemctl", "restart", "systemd-journald")
         for name in ("raftpi", "systemd", "ansible"):
             shutil.copytree(ROOT / name, board.path(f"{HOME}/repository/{name}"))
         board.run("chown", "-R", "anna:", HOME)

@@ -22,7 +22,7 @@ def test_writes_continue_when_the_name_of_an_unplugged_board_vanishes(
     assert f'peer = "tcp://{names.board_host(leader)}:7101"' in config
     gaps_ms = []
     with (
-        names.only_from_server(cluster.bench.boards()),
+        names.only_from_server(),
         cluster.writing() as writing,
         cluster.strip() as strip,
     ):

@@ -27,10 +27,25 @@ PACKAGES = (
     "python3-starlette",
     "python3-uvicorn",
     "python3-prometheus-client",
-    # For the tests with the network services of Raspberry Pi OS, see home_network.py.
-    "network-manager",
+    # What Raspberry Pi OS Lite has and raftpi may notice: stages 0 to 2 of RPi-Distro/pi-gen,
+    # with recommended packages.
     "avahi-daemon",
+    "libnss-mdns",
+    "network-manager",
+    "netplan.io",
+    "dnsmasq-base",
+    "netbase",
+    "linux-sysctl-defaults",
+    "libpam-systemd",
+    "polkitd",
+    "procps",
+    "ca-certificates",
+    "curl",
+    "make",
+    "python3-venv",
+    # For `raftpi discover`, and for the laptop, which has the same image.
     "avahi-utils",
+    "git",
 )
 EXCLUDED_PATHS = (
     "/usr/share/man/*",
@@ -42,8 +57,6 @@ EXCLUDED_PATHS = (
 NETWORK_UNITS = (
     "NetworkManager.service",
     "NetworkManager-wait-online.service",
-    "avahi-daemon.socket",
-    "avahi-daemon.service",
 )
 # Also timers, and units that wait for a network manager or need a console.
 MASKED_UNITS = (
@@ -63,7 +76,7 @@ MASKED_UNITS = (
 # Raspberry Pi OS has this group. The user of the LED service is a member.
 GROUPS = ("gpio",)
 # Increase this when `_set_up` changes, so that the image is built again.
-SETUP_VERSION = 1
+SETUP_VERSION = 2
 
 BUILD_LIMIT_S = 900
 
@@ -131,5 +144,11 @@ def _set_up(target: Path) -> None:
         run(["chroot", str(target), "groupadd", "--force", "--system", group])
     for unit in MASKED_UNITS:
         (target / "etc/systemd/system" / unit).symlink_to("/dev/null")
+    # Two settings of Raspberry Pi OS.
+    avahi = target / "etc/avahi/avahi-daemon.conf"
+    avahi.write_text(avahi.read_text().replace("workstation=no", "workstation=yes"))
+    journal = target / "usr/lib/systemd/journald.conf.d/40-rpi-volatile-storage.conf"
+    journal.parent.mkdir(exist_ok=True)
+    journal.write_text("[Journal]\nStorage=volatile\n")
     # Each board creates its own at its first boot.
     (target / "etc/machine-id").write_text("uninitialized\n")

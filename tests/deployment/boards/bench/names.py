@@ -1,9 +1,9 @@
 """Names like `pi1.local` in the network of the test bench.
 
-Usually they are in /etc/hosts, on the boards and for all programs in that network. With
-`only_from_server` only a name server knows them. Like multicast DNS, it answers for a board only
+The boards find them with avahi. The tests' own programs have them in /etc/hosts. With
+`only_from_server` they must ask a name server. Like multicast DNS, it answers for a board only
 while the board's cable is connected. Otherwise it is silent, so a resolver waits until its own
-timeout. This module is also the program of that server.
+timeout. If a board asks, it knows no name. This module is also the program of that server.
 """
 
 import re
@@ -11,15 +11,11 @@ import shutil
 import socket
 import subprocess
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tests.deployment.boards.bench import layout
-
-if TYPE_CHECKING:
-    from tests.deployment.boards.bench.board import Board
 
 ROOT = Path(__file__).parents[4]
 DOMAIN = "local"
@@ -45,17 +41,14 @@ def hosts(numbers: Iterable[int]) -> str:
 
 
 @contextmanager
-def only_from_server(boards: Sequence["Board"]) -> Iterator[None]:
-    """Remove the names from /etc/hosts. Every board still knows its own."""
-    numbers = [board.number for board in boards]
-    for board in boards:
-        board.path("/etc/hosts").write_text(hosts([board.number]))
+def only_from_server() -> Iterator[None]:
+    """Remove the names from /etc/hosts."""
+    before = (SETTINGS / "hosts").read_text()
     (SETTINGS / "hosts").write_text(hosts([]))
     try:
         yield
     finally:
-        for path in (SETTINGS / "hosts", *(board.path("/etc/hosts") for board in boards)):
-            path.write_text(hosts(numbers))
+        (SETTINGS / "hosts").write_text(before)
 
 
 def start() -> None:
@@ -80,7 +73,9 @@ def remove_settings() -> None:
     shutil.rmtree(SETTINGS, ignore_errors=True)
 
 
-def reply_to(query: bytes, is_connected: Callable[[int], bool]) -> bytes | None:
+def reply_to(
+    query: bytes, is_connected: Callable[[int], bool], *, is_from_board: bool = False
+) -> bytes | None:
     """Return the reply to a DNS query, or None for a board that is not connected."""
     labels, position = [], 12
     while query[position]:
@@ -89,7 +84,7 @@ def reply_to(query: bytes, is_connected: Callable[[int], bool]) -> bytes | None:
         position = end
     question = query[12 : position + 5]
     board = re.fullmatch(rf"pi([1-9]\d?)\.{DOMAIN}", ".".join(labels))
-    if board is None:
+    if board is None or is_from_board:
         return query[:2] + NO_SUCH_NAME + bytes([0, 1, 0, 0, 0, 0, 0, 0]) + question
     if not is_connected(int(board[1])):
         return None
@@ -112,7 +107,7 @@ def _serve() -> None:
         server.bind((layout.HOST_ADDRESS, PORT))
         while True:
             query, client = server.recvfrom(512)
-            reply = reply_to(query, _is_connected)
+            reply = reply_to(query, _is_connected, is_from_board=client[0] != layout.HOST_ADDRESS)
             if reply is not None:
                 server.sendto(reply, client)
 

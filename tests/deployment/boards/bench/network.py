@@ -55,9 +55,9 @@ def remove_cable(number: int) -> None:
     attempt(["ip", "-n", layout.NAMESPACE, "link", "delete", layout.cable(number)])
 
 
-def connect_to_switch(device: str) -> None:
-    """Make a device in the namespace of the bench a port of the switch."""
-    _ip(layout.NAMESPACE, "link", "set", device, "master", layout.BRIDGE, "up")
+def connect_to_switch(device: str, switch: str = layout.BRIDGE) -> None:
+    """Make a device in the namespace of the bench a port of a switch."""
+    _ip(layout.NAMESPACE, "link", "set", device, "master", switch, "up")
 
 
 def pull(number: int) -> None:
