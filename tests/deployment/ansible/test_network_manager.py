@@ -87,14 +87,14 @@ def test_a_profile_with_its_own_timeout_is_tried_more_than_four_times(board):
 def test_the_owners_static_fallback_is_found_and_still_used(board):
     script = """
     cp "$ROLE/files/survey.py" .
-    found() { chroot . python3 -c "import survey; assert survey.has_fallback_profile() is $1"; }
+    found() { chroot . python3 -c "import survey; assert {*survey.fallbacks().values()} == {$1}"; }
     boot; await logged 1 'new Veth device'; found False
     chroot . nmcli connection add type ethernet ifname eth1 ip4 10.8.0.5/24; found False
     cable up; await logged 1 dhcp4
     chroot . nmcli connection add type ethernet ip4 10.9.0.5/24 connection.autoconnect-priority -1
     found True; await has_only 10.9.0.5/
     """
-    board({"eth0": {"dhcp4": True}}, script, has_fallback_profile=True)
+    board({"eth0": {"dhcp4": True}}, script, has_second_profile=True, has_fallback_profile=True)
 
 
 def test_a_static_address_stays(board):

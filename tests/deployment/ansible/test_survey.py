@@ -139,3 +139,11 @@ def test_the_output_of_nmcli_is_parsed(
 def test_a_missing_command_has_no_output() -> None:
     assert survey.output("/no/such/command") == ""
     assert survey.output("false") == ""
+
+
+@pytest.mark.parametrize("method", ["auto", "shared"])
+def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method):
+    wifi = "yes\n802-11-wireless\nwlan0\n"
+    printed = {"show": "home\nother\n", "home": f"{wifi}auto", "other": wifi + method}
+    monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
+    assert survey.fallbacks() == {"has_second_profile": True, "has_fallback_profile": False}
