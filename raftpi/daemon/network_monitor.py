@@ -12,7 +12,7 @@ from raftpi.transport.diagnosis import diagnose, is_local, sentences
 PERIOD_US = 5_000_000
 # While all members are connected and nothing was found.
 HEALTHY_PERIOD_US = 30_000_000
-NO_FAULT = "finds no fault in addresses and names any more"
+NO_FAULT = "is no longer affected by a fault in addresses or names"
 
 
 class NetworkMonitor:

@@ -106,6 +106,11 @@ def name_in(endpoint: str) -> str:
     return "" if scheme == "ipc" or is_address or host.lower() == "localhost" else host
 
 
+def is_mdns(host: str) -> bool:
+    """Return whether a host name belongs to multicast DNS (RFC 6762)."""
+    return host.lower().rstrip(".").endswith(".local")
+
+
 def with_address(endpoint: str, address: str = _LOOPBACK) -> str:
     """Return an endpoint with this address in the place of its host name.
 

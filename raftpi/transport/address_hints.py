@@ -57,7 +57,7 @@ class AddressHints:
         self._save_soon()
 
     def report(self, host: str, address: str) -> None:
-        """Record that a node reaches the board at this address."""
+        """Record that a node or avahi finds the board at this address."""
         self._is_changed |= self._add(host, address)
         self._save_soon()
 

@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from raftpi.formats.endpoint import name_in
+from raftpi.formats.endpoint import is_mdns, name_in
 from raftpi.system.network import ask_avahi, connected_interfaces
 from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.resolver import last_addresses, name_problem
@@ -48,12 +48,12 @@ def diagnose(
         remote = [endpoint for endpoint in silent if not is_local(endpoint)]
         return dict.fromkeys(remote, NO_ADDRESS if interfaces else NO_LINK)
     hosts = {endpoint: name_in(endpoint) for endpoint in (*silent, *answering)}
-    addresses = {host: known_addresses(host, hints) for host in hosts.values() if _is_mdns(host)}
+    addresses = {host: known_addresses(host, hints) for host in hosts.values() if is_mdns(host)}
     problems = {host: text for host in hosts.values() if host and (text := name_problem(host))}
-    if own and _is_mdns(name_in(own)):
+    if own and is_mdns(name_in(own)):
         hosts[own] = name_in(own)
         addresses[name_in(own)] = list(filter(None, (interfaces or {}).values()))
-    avahi = ask_avahi(filter(_is_mdns, problems), set().union(*addresses.values()), wait_s)
+    avahi = ask_avahi(filter(is_mdns, problems), set().union(*addresses.values()), wait_s)
     causes: dict[str, Cause] = {}
     for endpoint, host in hosts.items():
         announced = [avahi.get(address, "") for address in addresses.get(host, ())]
@@ -91,10 +91,6 @@ def is_local(endpoint: str) -> bool:
     )
 
 
-def _is_mdns(host: str) -> bool:
-    return host.lower().rstrip(".").endswith(".local")
-
-
 def _renamed(host: str, announced: list[str], *, is_own: bool) -> Cause | None:
     """Return the cause if a name is `host` with the number that avahi adds after a conflict.
 
@@ -113,7 +109,7 @@ def _renamed(host: str, announced: list[str], *, is_own: bool) -> Cause | None:
 
 
 def _unresolved(host: str, problem: str, *, avahi_finds: bool, answers: bool) -> Cause:
-    if not _is_mdns(host):
+    if not is_mdns(host):
         return Cause(problem, "check the name and the name server, or use the IP address")
     if avahi_finds:
         return Cause(

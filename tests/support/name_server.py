@@ -36,6 +36,7 @@ def name_server(monkeypatch):
     """Answer the lookups of this process, which forgets all earlier ones."""
     server = NameServer()
     monkeypatch.setattr(socket, "getaddrinfo", server.getaddrinfo)
+    monkeypatch.setattr("raftpi.system.network.AVAHI_SOCKET", "/dev/null")
     monkeypatch.setattr(resolver, "_last_addresses", {})
     monkeypatch.setattr(resolver, "_failed", set())
     monkeypatch.setattr(resolver, "_running", {})

@@ -6,12 +6,15 @@ and earlier results are used meanwhile.
 """
 
 from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from threading import Thread
 from typing import NamedTuple
 
 import zmq
 
-from raftpi.formats.endpoint import address_in, name_in, numeric_endpoint, with_address
+from raftpi.formats.endpoint import address_in, is_mdns, name_in, numeric_endpoint, with_address
+from raftpi.system.network import ask_avahi
 from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.resolver import SLOW_LOOKUP_US, Resolver, last_addresses, name_problem
 from raftpi.transport.sockets import CLIENT_CONNECT_MS
@@ -22,6 +25,8 @@ SHORT_CONNECT_MS = 300
 # The first connection to a name waits this long for the name server, because the name may have
 # moved. Then it uses the addresses that this process has found earlier, if there are any.
 LOOKUP_WAIT_US = 300_000
+# After this time avahi gives up a name.
+AVAHI_WAIT_S = 5.0
 
 
 class Attempt(NamedTuple):
@@ -59,7 +64,7 @@ class AddressFinder:
         """`poller` reports the end of a lookup. `hints` is None without keys."""
         self._poller = poller
         self._hints = hints or AddressHints()
-        self._expects_report = hints is not None
+        self._has_keys = self._expects_report = hints is not None
         self._resolver: Resolver | None = None
         self._resolved: dict[str, tuple[str, ...]] = {}
         # When the running lookup of each name began.
@@ -80,8 +85,16 @@ class AddressFinder:
             self._resolver = Resolver()
             self._poller.register(self._resolver.wake_fd, zmq.POLLIN)
         search.has_looked_up = True
+        if self._has_keys and is_mdns(search.host) and search.host not in self._asked_us:
+            with suppress(RuntimeError):  # no further thread is allowed
+                Thread(target=self._ask_avahi, args=(search.host,), daemon=True).start()
         self._asked_us.setdefault(search.host, now_us)
         self._resolver.request(search.host)
+
+    def _ask_avahi(self, host: str) -> None:
+        """Get a hint. With a silent name server, a short program would end before its lookup."""
+        if address := ask_avahi([host], (), AVAHI_WAIT_S).get(host):
+            self._hints.report(host, address)
 
     def take_results(self, ready: Container[object]) -> None:
         """Take the results of lookups. `ready` is what the poller has found readable."""

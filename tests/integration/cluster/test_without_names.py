@@ -19,6 +19,7 @@ from raftpi.recovery.presence import Presence, probe_boards
 from raftpi.transport import resolver
 from raftpi.transport.keys import format_trust, make_key_pair
 from tests.integration.cluster.guarded import GuardedCluster
+from tests.support.fake_network import fake_network
 from tests.support.name_server import SILENT, name_server, wait_until_saved
 from tests.support.waiting import wait_until
 
@@ -182,6 +183,14 @@ def test_only_the_address_of_the_name_proves_a_wrong_key(cluster, key, names, fo
     with Client(key=key) as client, pytest.raises(Unavailable, match=reason) as raised:
         client.members()
     assert ("its key" in str(raised.value)) == bool(found)
+
+
+def test_avahi_finds_new_addresses_while_the_name_server_is_silent(key):
+    store(key, OTHER, OTHER, OTHER)
+    with fake_network() as network:
+        network.is_slow, network.avahi = True, {"pi2.local": RIGHT}
+        put(key)
+    assert stored(key) == [RIGHT] * 3
 
 
 def test_a_failure_at_a_hint_does_not_replace_the_trusted_keys(cluster, key, names):

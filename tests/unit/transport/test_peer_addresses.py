@@ -463,9 +463,13 @@ def test_the_address_of_a_former_name_is_not_stored_for_the_new_one(moving):
     assert moving.hints.addresses("new.lan") == ()
 
 
-def test_another_board_at_a_stored_address_is_no_problem_of_keys(context, moving, names, clock):
+@pytest.mark.parametrize("found_earlier", [{}, {"pi2.lan": ("127.0.0.1",)}])
+def test_another_board_at_a_stored_address_is_no_problem_of_keys(
+    context, moving, names, clock, monkeypatch, found_earlier
+):
     three = moving.listen("127.0.0.1", node_id=3)
-    names.addresses = {}
+    names.addresses = found_earlier
+    monkeypatch.setattr("raftpi.transport.resolver._failed", set(found_earlier))
     moving.hints.confirm("pi2.lan", "127.0.0.1")
     credentials = Credentials(own=moving.pairs[1], trust=moving.trust, hints=moving.hints)
     one = connect(context, names, clock, {2: f"tcp://pi2.lan:{port_of(three)}"}, credentials)
