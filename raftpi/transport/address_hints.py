@@ -7,7 +7,7 @@ the handshake proves who answers, and a failure there says nothing about the boa
 import socket
 from contextlib import suppress
 from pathlib import Path
-from threading import Thread
+from threading import Lock, Thread
 
 from raftpi.formats.endpoint import IPV4
 from raftpi.system.durable_file import replace_file
@@ -28,7 +28,7 @@ class AddressHints:
     unwritable. Several threads may use this object: a race can only lose a hint.
     """
 
-    def __init__(self, path: Path | None = None, *, may_write: bool = True) -> None:
+    def __init__(self, path: Path | None = None, may_write: bool = True) -> None:
         """Read nothing yet. Without `path`, the addresses stay in memory."""
         self._path = path
         self._may_write = may_write
@@ -36,11 +36,12 @@ class AddressHints:
         self._addresses: dict[str, tuple[str, ...]] = {}
         self._reported: dict[str, str] = {}
         self._is_changed = False
-        self._writer: Thread | None = None
+        # Nobody waits for it: a child process may inherit it locked.
+        self._writing = Lock()
 
-    def __getstate__(self) -> dict[str, object]:
-        """Leave out the thread, so that a `ClientKey` can be sent to another process."""
-        return vars(self) | {"_writer": None}
+    def __reduce__(self) -> tuple[object, ...]:
+        """Let a `ClientKey` be sent to another process, which reads the file itself."""
+        return AddressHints, (self._path, self._may_write)
 
     def addresses(self, host: str) -> tuple[str, ...]:
         """Return all addresses of a host as endpoints contain them, the most recent first."""
@@ -53,13 +54,13 @@ class AddressHints:
 
     def confirm(self, host: str, address: str) -> None:
         """Record that the board has proved its key at this address."""
-        self._is_changed |= self._put_first(host, address)
-        self._save_soon()
+        if self._put_first(host, address):
+            self._save_soon()
 
     def report(self, host: str, address: str) -> None:
         """Record that a node or avahi finds the board at this address."""
-        self._is_changed |= self._add(host, address)
-        self._save_soon()
+        if self._add(host, address):
+            self._save_soon()
 
     def reread(self) -> None:
         """Add the addresses in the file, unless it is unchanged since the last call."""
@@ -86,21 +87,20 @@ class AddressHints:
         return True
 
     def _save_soon(self) -> None:
-        is_writing = self._writer is not None and self._writer.is_alive()
-        if self._is_changed and self._path and self._may_write and not is_writing:
-            self._writer = Thread(
-                target=self._save, args=(self._path,), name="raftpi addresses", daemon=False
-            )
+        self._is_changed = True
+        if self._path and self._may_write and not self._writing.locked():
+            name = "raftpi addresses"
             with suppress(RuntimeError):  # no further thread is allowed
-                self._writer.start()
+                Thread(target=self._save, args=(self._path,), name=name, daemon=False).start()
 
     def _save(self, path: Path) -> None:
-        while self._is_changed:
+        while self._is_changed and self._writing.acquire(blocking=False):
             self._is_changed = False
             rows = sorted(self._addresses.copy().items())
             text = "".join(f"{host} {' '.join(addresses)}\n" for host, addresses in rows)
-            with suppress(OSError):
+            with suppress(OSError, UnicodeError):
                 replace_file(path, text.encode(), mode=0o644)
+            self._writing.release()
 
 
 def _read_lines(path: Path) -> list[str]:

@@ -47,6 +47,4 @@ def name_server(monkeypatch):
 
 def wait_until_saved():
     """Wait until this process has stored the addresses that it has learned."""
-    for thread in threading.enumerate():
-        if thread.name == "raftpi addresses":
-            thread.join()
+    wait_until(lambda: "raftpi addresses" not in [one.name for one in threading.enumerate()])

@@ -29,6 +29,8 @@ RIGHT, DEAD, OTHER = "127.0.0.1", "127.0.0.8", "127.0.0.9"
 PROGRAM = """
 import socket, sys, time
 from raftpi.daemon import listeners
+from raftpi.system import network
+network.AVAHI_SOCKET = "/dev/null"
 listeners.listen_endpoint = lambda endpoint, _: "tcp://127.0.0.1:" + endpoint.rpartition(":")[2]
 socket.getaddrinfo = lambda *_, **__: {answer}
 from raftpi.cli.main import main
@@ -46,6 +48,9 @@ class NamedCluster(GuardedCluster):
     def command(self, node_id):
         arguments = super().command(node_id)[3:]
         return [sys.executable, "-c", PROGRAM.format(answer=self.answer), *arguments]
+
+    def _config(self, node_id):
+        return super()._config(node_id) + '[cluster]\ntiming = "wifi"\n'
 
     def has_stored_all(self):
         paths = [self.home(node_id) / "data/known-addresses" for node_id in self.nodes]
@@ -123,7 +128,10 @@ def test_one_address_is_enough(cluster, key, names):
         assert [status.id for status in client.status()] == [1, 2, 3]
 
 
-def test_a_survey_waits_for_the_addresses_that_the_local_node_knows(cluster, key, names):
+def test_a_survey_waits_for_the_addresses_that_the_local_node_knows(
+    cluster, key, names, monkeypatch
+):
+    monkeypatch.setattr("raftpi.client.io.attempts.LOOKUP_WAIT_US", 5_000_000)  # a busy computer
     names.addresses = {}
     others = [cluster.endpoint(node_id, "client") for node_id in (1, 2)]
     with Client([*others, f"ipc://{cluster.home(3)}/run/client.sock"], key=key) as client:

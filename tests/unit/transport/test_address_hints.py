@@ -27,7 +27,7 @@ def test_the_three_most_recent_addresses_are_kept(path):
     hints = opened(path)
     for address in ("192.0.2.1", "192.0.2.2", "[2001:db8::3]", "192.0.2.4", "192.0.2.2"):
         hints.confirm("Pi1.local.", address)
-        wait_until_saved()
+    wait_until_saved()
     assert path.read_text() == "pi1.local 192.0.2.2 192.0.2.4 [2001:db8::3]\n"
     assert opened(path).addresses("PI1.local") == ("192.0.2.2", "192.0.2.4", "[2001:db8::3]")
 
@@ -77,7 +77,10 @@ def test_the_clients_of_a_board_follow_the_file_of_its_daemon(path, monkeypatch)
 def test_hints_can_be_sent_to_another_process(path):
     hints = opened(path)
     hints.confirm("pi1", "192.0.2.1")
-    assert pickle.loads(pickle.dumps(hints)).addresses("pi1") == ("192.0.2.1",)
+    copy = pickle.loads(pickle.dumps(hints))
+    wait_until_saved()
+    copy.reread()
+    assert copy.addresses("pi1") == ("192.0.2.1",)
 
 
 def test_the_data_directory_knows_the_file():
