@@ -58,6 +58,7 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)
     assert FIRST_COMMANDS.partition("#")[0].strip() in printed
     assert laptop.run("git ls-files --others --modified --exclude-standard") == ""
+    assert own_files(laptop)["known-addresses"].count(b".local ") == len(BOARDS)
 
     used = laptop.run(f"cd /\n{FIRST_COMMANDS}")
     assert "committed at index" in used

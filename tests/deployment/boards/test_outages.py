@@ -134,6 +134,8 @@ def test_the_leader_with_wifi_loses_its_cable(household: Household, table: Measu
     inventory.write_text(
         text.replace("raftpi_id: 1\n", "raftpi_id: 1\n      raftpi_priority: 10\n")
     )
+    assert "raftpi_timing: wifi" in text
+    assert "raftpi_priority: 10" in inventory.read_text()
     household.laptop.run("make boards")
     with ExitStack() as fault:
         # Both interfaces answer for the name. The bad case is that all use the answer of the cable.
@@ -147,3 +149,4 @@ def test_the_leader_with_wifi_loses_its_cable(household: Household, table: Measu
             failure = fault.enter_context(outage("cable lost, Wi-Fi stays", table))
         network.pull(pi4.number)
         failure.assert_puts_are_fast(PAST_CACHES_S)
+        assert wait_for_leader().name == pi4.name
