@@ -20,18 +20,22 @@ PROGRAM = """
 import atexit, gc, json, sys
 import msgpack, zmq
 
+def has_code(text):
+    # Python 3.13 compiles an empty function for each dataclass without methods.
+    return not text.endswith(b" return ()")
+
 def report():
     print()
     print(json.dumps({
         "modules": sorted(set(sys.modules) - before),
-        "compiled_count": compiled.count("<string>"),
+        "compiled_count": sum(name == "<string>" and has_code(text) for text, name in compiled),
         "collection_count": len(collections),
         "is_frozen": gc.get_freeze_count() > frozen_count,
     }))
 
 before, compiled, collections, frozen_count = set(sys.modules), [], [], gc.get_freeze_count()
 atexit.register(report)
-sys.addaudithook(lambda event, arguments: event == "compile" and compiled.append(arguments[1]))
+sys.addaudithook(lambda event, arguments: event == "compile" and compiled.append(arguments))
 gc.callbacks.append(lambda *_: "raftpi.cli.arguments" in sys.modules and collections.append(1))
 
 from raftpi.cli.main import main

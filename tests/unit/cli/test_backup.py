@@ -54,7 +54,7 @@ def client(monkeypatch: pytest.MonkeyPatch, client: FakeClient) -> Iterator[Stor
     monkeypatch.setattr("raftpi.cli.connection.open_client", store.open)
     leader = replace(status_of(1, "leader", 1), applied_index=57, cluster_id=5, term=3, level=2)
     follower = replace(leader, id=2, name="pi2", role="follower", longest_ttl_ms=9_000)
-    store.members = [leader, follower]
+    store.surveyed = [leader, follower]
     for number, key in enumerate((b"a", b"room/1", b"room/2", b"z"), start=5):
         store.items[key] = Entry(key=key, value=b"v%d" % number, revision=number)
     yield store
@@ -216,13 +216,13 @@ def test_a_survivor_is_read_with_a_warning(client: Store, run: Run) -> None:
 
 
 def test_a_survivor_that_was_restarted_says_how_to_read_its_log(client: Store, run: Run) -> None:
-    client.members = [replace(status_of(1), applied_index=40, last_index=57)]
+    client.surveyed = [replace(status_of(1), applied_index=40, last_index=57)]
     code, out, err = run("export", "--stale")
     assert code == 0
     assert json.loads(out.splitlines()[0])["stale"] is True
     assert "pi1 has log entries up to 57, perhaps confirmed ones" in err
     assert "raftpi export --directory" in err
-    client.members = [replace(status_of(1), applied_index=0, last_index=57)]
+    client.surveyed = [replace(status_of(1), applied_index=0, last_index=57)]
     code, _, err = run("export", "--stale")
     assert (code, "pi1 has no keys in memory" in err) == (4, True)
 
@@ -394,6 +394,6 @@ def test_endless_input_is_refused(
 
 
 def test_separate_clusters_are_named(client: Store, run: Run, tmp_path: Path) -> None:
-    client.members[0] = replace(client.members[0], cluster_id=12345)
+    client.surveyed[0] = replace(client.surveyed[0], cluster_id=12345)
     code, _, err = run("backup", str(tmp_path / "keys.jsonl"))
     assert (code, "separate clusters" in err) == (0, True)

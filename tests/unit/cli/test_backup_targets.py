@@ -26,7 +26,7 @@ from tests.unit.recovery.saved_copies import CLUSTER, YEAR_S, save_copy
 @pytest.fixture(autouse=True)
 def _cluster(client: FakeClient) -> None:
     leader = status_of(1, "leader", 1)
-    client.members = [replace(leader, applied_index=57, cluster_id=CLUSTER, term=3, level=2)]
+    client.surveyed = [replace(leader, applied_index=57, cluster_id=CLUSTER, term=3, level=2)]
     client.items[b"a"] = Entry(key=b"a", value=b"1", revision=5)
 
 

@@ -87,7 +87,7 @@ def avahi(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_the_command_prints_a_table_or_json(avahi: Path, client: FakeClient, run: Run) -> None:
     avahi.write_text(PUBLISHED)
-    client.members = [leader()]
+    client.surveyed = [leader()]
     code, out, err = run("discover")
     assert (code, err) == (0, "")
     assert out.splitlines()[-1].split(maxsplit=4) == [
@@ -104,13 +104,13 @@ def test_the_command_prints_a_table_or_json(avahi: Path, client: FakeClient, run
 def test_without_avahi_the_command_says_what_is_missing(
     avahi: Path, client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client.members = [leader()]
+    client.surveyed = [leader()]
     code, out, err = run("discover")
     assert (code, len(out.splitlines())) == (0, 4)
     assert "sudo systemctl start avahi-daemon" in err
     avahi.with_name("avahi-browse").unlink()
     assert "sudo apt install avahi-utils" in run("discover")[2]
-    client.members = []
+    client.surveyed = []
     assert run("discover")[0] == 4
 
 
@@ -120,7 +120,7 @@ def test_a_browser_that_hangs_is_ended(
     def late(*words: object, timeout: float, **options: object) -> None:
         raise subprocess.TimeoutExpired("avahi-browse", timeout)
 
-    client.members = [leader()]
+    client.surveyed = [leader()]
     monkeypatch.setattr(subprocess, "run", late)
     code, _, err = run("discover")
     assert code == 0

@@ -22,10 +22,10 @@ FOLLOWER = status_of(2, leader=1)
 
 
 def test_transfer_prints_the_new_leader(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, FOLLOWER]
+    client.surveyed = [LEADER, FOLLOWER]
     client.after_transfer = [status_of(1, leader=2), status_of(2, "leader", 2, term=2)]
     assert run("transfer", "pi2") == (0, "pi2 is the leader (term 2)\n", "")
-    client.members = [LEADER, FOLLOWER]
+    client.surveyed = [LEADER, FOLLOWER]
     code, out, _ = run("transfer", "--json")
     assert (code, json.loads(out)) == (0, {"leader": 2, "name": "pi2", "term": 2})
 
@@ -34,7 +34,7 @@ def test_transfer_prints_the_new_leader(client: FakeClient, run: Run) -> None:
 def test_a_transfer_to_the_present_leader_ends_at_once(
     node: str, client: FakeClient, run: Run
 ) -> None:
-    client.members = [LEADER, FOLLOWER]
+    client.surveyed = [LEADER, FOLLOWER]
     assert run("transfer", node) == (0, "pi1 is the leader (term 1)\n", "")
 
 
@@ -47,7 +47,7 @@ def test_a_transfer_without_a_new_leader_ends_with_3(
     client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(member, "TRANSFER_TIMEOUT_S", 0.0)
-    client.members = [LEADER, FOLLOWER]
+    client.surveyed = [LEADER, FOLLOWER]
     code, out, err = run("transfer", "pi2")
     assert (code, out) == (3, "")
     assert "the transfer has started" in err
@@ -60,7 +60,7 @@ def test_the_timeout_limits_the_wait_and_each_request(
     asked = []
     for name in ("change_members", "transfer"):
         monkeypatch.setattr(client, name, lambda *_, **named: asked.append(named), raising=False)
-    client.members = []  # nobody answers, which does not mean that pi2 is gone
+    client.surveyed = []  # nobody answers, which does not mean that pi2 is gone
     code, out, err = run(*words.split(), "--timeout", "0.1")
     assert (code, out) == (3, "")
     assert "after 0.1 s" in err
@@ -111,6 +111,9 @@ class Flashing:
     def __exit__(self, *_: object) -> None:
         return None
 
+    def members(self) -> list[object]:
+        return []
+
     def identify(self, node: str, duration_s: float) -> None:
         self.asked.append((node, duration_s))
 
@@ -139,6 +142,6 @@ def test_identify_with_a_duration_and_json(
 
 
 def test_the_members_are_unknown_if_no_node_answers(client: FakeClient, run: Run) -> None:
-    client.members = []
+    client.surveyed = []
     code, out, err = run("member", "list")
     assert (code, out, "trust your key" in err) == (4, "", True)

@@ -18,7 +18,7 @@ SILENT = Offline(id=3, name="pi3", endpoint="tcp://127.0.0.1:7203")
 
 
 def test_all_members_are_shown_and_a_leader_means_exit_code_0(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, FOLLOWER, SILENT]
+    client.surveyed = [LEADER, FOLLOWER, SILENT]
     code, out, err = run("status")
     assert (code, err) == (0, "")
     assert [line.split()[:3] for line in out.splitlines()] == [
@@ -31,25 +31,25 @@ def test_all_members_are_shown_and_a_leader_means_exit_code_0(client: FakeClient
 
 def test_nodes_of_different_clusters_are_reported(client: FakeClient, run: Run) -> None:
     stray, new = replace(LEADER, cluster_id=8), status_of(4, cluster_id=0, condition="founding")
-    client.members = [stray, status_of(2, "leader", 2), status_of(3, leader=2), new]
+    client.surveyed = [stray, status_of(2, "leader", 2), status_of(3, leader=2), new]
     _, out, err = run("status", "--json")
     document = json.loads(out)
     assert document["error"] == "several_clusters"
     assert document["message"] in err
     assert "2 separate clusters (pi2 and pi3; pi1)" in err
     assert "keep that of pi2 and pi3, run `sudo systemctl stop raftpi` on pi1;" in err
-    client.members = [LEADER, FOLLOWER, new]
+    client.surveyed = [LEADER, FOLLOWER, new]
     assert "error" not in json.loads(run("status", "--json")[1])
 
 
 def test_lag_is_counted_within_each_cluster(client: FakeClient, run: Run) -> None:
     logs = (1, 8, 9_000), (2, 9, 6), (3, 9, 4)
-    client.members = [replace(status_of(n), cluster_id=id_, last_index=at) for n, id_, at in logs]
+    client.surveyed = [replace(status_of(n), cluster_id=id_, last_index=at) for n, id_, at in logs]
     assert [node["lag"] for node in json.loads(run("status", "--json")[1])["nodes"]] == [0, 0, 2]
 
 
 def test_the_json_is_a_list_of_nodes(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, FOLLOWER, SILENT]
+    client.surveyed = [LEADER, FOLLOWER, SILENT]
     code, out, _ = run("status", "--json")
     assert code == 0
     nodes = json.loads(out)["nodes"]
@@ -61,7 +61,7 @@ def test_the_json_is_a_list_of_nodes(client: FakeClient, run: Run) -> None:
 
 
 def test_wear_prints_its_tables_and_a_hint_on_standard_error(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, FOLLOWER, SILENT]
+    client.surveyed = [LEADER, FOLLOWER, SILENT]
     code, out, err = run("status", "--wear")
     assert code == 0
     assert "LAMP" not in out
@@ -79,7 +79,7 @@ def test_wear_prints_its_tables_and_a_hint_on_standard_error(client: FakeClient,
 
 
 def test_no_leader_ends_with_4(client: FakeClient, run: Run) -> None:
-    client.members = [replace(FOLLOWER, leader=0), SILENT]
+    client.surveyed = [replace(FOLLOWER, leader=0), SILENT]
     code, out, err = run("status")
     assert code == 4
     assert "pi2" in out
@@ -87,7 +87,7 @@ def test_no_leader_ends_with_4(client: FakeClient, run: Run) -> None:
 
 
 def test_no_answer_ends_with_4_and_names_the_endpoints(client: FakeClient, run: Run) -> None:
-    client.members = [Offline(id=0, name="", endpoint="tcp://127.0.0.1:7201")]
+    client.surveyed = [Offline(id=0, name="", endpoint="tcp://127.0.0.1:7201")]
     code, _, err = run("status")
     assert code == 4
     asked = "tcp://127.0.0.1:7201, tcp://127.0.0.1:7202"
@@ -101,7 +101,7 @@ def test_no_answer_ends_with_4_and_names_the_endpoints(client: FakeClient, run: 
 def test_watching_repeats_the_table_until_it_is_interrupted(
     client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client.members = [LEADER]
+    client.surveyed = [LEADER]
     pauses: list[float] = []
 
     def pause(duration_s: float) -> None:
@@ -120,7 +120,7 @@ def test_watching_repeats_the_table_until_it_is_interrupted(
 def test_watching_as_json_is_one_document_a_line(
     client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client.members = [LEADER]
+    client.surveyed = [LEADER]
 
     def pause(duration_s: float) -> None:
         raise KeyboardInterrupt
@@ -132,31 +132,31 @@ def test_watching_as_json_is_one_document_a_line(
 
 
 def test_data_in_memory_is_reported(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, replace(FOLLOWER, data_in_memory=True)]
+    client.surveyed = [LEADER, replace(FOLLOWER, data_in_memory=True)]
     code, _, notes = run("status")
     assert (code, "the data of pi2 is in memory" in notes) == (0, True)
 
 
 def test_timings_that_differ_or_have_no_effect_are_reported(client: FakeClient, run: Run) -> None:
     leader = replace(LEADER, timing="wifi", configured_timing="wifi")
-    client.members = [leader, replace(FOLLOWER, timing="wired")]
+    client.surveyed = [leader, replace(FOLLOWER, timing="wired")]
     assert 'differ in their timing ("wifi" on pi1; "wired" on pi2)' in run("status")[2]
-    client.members = [leader, replace(FOLLOWER, timing="wifi", configured_timing="slow")]
+    client.surveyed = [leader, replace(FOLLOWER, timing="wifi", configured_timing="slow")]
     assert "the timing in the configuration of pi2 has no effect" in run("status")[2]
     empty = status_of(3, timing="wired", last_index=0)
-    client.members = [leader, replace(FOLLOWER, timing="wifi"), empty]
+    client.surveyed = [leader, replace(FOLLOWER, timing="wifi"), empty]
     assert "timing" not in run("status")[2]
 
 
 def test_a_follower_that_the_leader_does_not_hear_is_reported(client: FakeClient, run: Run) -> None:
-    client.members = [LEADER, replace(FOLLOWER, reaches_leader=False)]
+    client.surveyed = [LEADER, replace(FOLLOWER, reaches_leader=False)]
     assert "pi2 hears the leader, but cannot reach it" in run("status")[2]
 
 
 @pytest.mark.parametrize("others", [[], [LEADER]])
 def test_a_board_that_refuses_the_key_is_named(client, run, others, monkeypatch) -> None:
     monkeypatch.setattr("raftpi.cli.wrong_port.explain", lambda problem, _: problem)
-    client.members = [*others, replace(SILENT, reason="it does not accept this key")]
+    client.surveyed = [*others, replace(SILENT, reason="it does not accept this key")]
     assert "no connection to pi3: it does not accept this key" in run("status")[2]
 
 
@@ -166,13 +166,13 @@ def test_the_cause_replaces_a_reason_about_the_name_but_no_other(
     named = replace(SILENT, endpoint="tcp://pi3.local:7201")
     with fake_network() as network:
         look_up("pi3.local")
-        client.members = [LEADER, FOLLOWER, replace(named, reason=name_problem("pi3.local"))]
+        client.surveyed = [LEADER, FOLLOWER, replace(named, reason=name_problem("pi3.local"))]
         [line] = run("status")[2].splitlines()
         assert line.startswith("raftpi: the name pi3.local does not resolve: the board may be off")
-        client.members = [LEADER, FOLLOWER, replace(named, reason="it does not accept this key")]
+        client.surveyed = [LEADER, FOLLOWER, replace(named, reason="it does not accept this key")]
         assert "it does not accept this key" in run("status")[2]
-        client.members, network.interfaces = [named], {"eth0": ""}
+        client.surveyed, network.interfaces = [named], {"eth0": ""}
         assert "has no IP address" in json.loads(run("status", "--json")[1])["message"]
-        client.members = [replace(FOLLOWER, leader=0), named]
+        client.surveyed = [replace(FOLLOWER, leader=0), named]
         code, _, err = run("status")
         assert (code, "has no IP address" in err, "recover" in err) == (4, True, False)

@@ -46,7 +46,7 @@ def test_characters_that_a_terminal_lacks_are_replaced(
     document = json.loads(printed(("list", "--json"), encoding, monkeypatch).decode(encoding))
     assert document["entries"] == [{"key": "kü", "value": "€", "revision": 1}]
     status = status_of(1, "leader", 1)
-    client.members = [replace(status, sync=replace(status.sync, count=1, p50_us=700, p99_us=700))]
+    client.surveyed = [replace(status, sync=replace(status.sync, count=1, p50_us=700, p99_us=700))]
     assert delay in printed(("status",), encoding, monkeypatch)
 
 

@@ -18,7 +18,7 @@ CANNOT = "raftpi: locks, leases and transactions cannot be used yet: "
 
 
 def test_status_shows_which_board_knows_which_level(client: FakeClient, run: Run) -> None:
-    client.members = [NEW, OLD, SILENT]
+    client.surveyed = [NEW, OLD, SILENT]
     code, out, err = run("upgrade", "status")
     assert (code, [line.split() for line in out.splitlines()]) == (
         0,
@@ -40,13 +40,13 @@ def test_status_shows_which_board_knows_which_level(client: FakeClient, run: Run
 
 @pytest.mark.parametrize("level", [1, 2])
 def test_the_advice_ends_with_the_upgrade(level: int, client: FakeClient, run: Run) -> None:
-    client.members = [replace(NEW, level=level)]
+    client.surveyed = [replace(NEW, level=level)]
     said = f"{CANNOT}run `raftpi upgrade finish`\n" if level == 1 else ""
     assert run("upgrade", "status")[2] == run("status")[2] == said
 
 
 def test_no_answer_ends_with_4(client: FakeClient, run: Run) -> None:
-    client.members = [SILENT]
+    client.surveyed = [SILENT]
     assert run("upgrade", "status")[0] == 4
 
 
@@ -58,7 +58,7 @@ def test_finish_prints_the_level_or_the_refusal(client: FakeClient, run: Run) ->
 
 
 def test_a_later_level_is_not_needed_for_locks(client: FakeClient, run: Run) -> None:
-    client.members = [replace(NEW, level=2, known_level=3)]
+    client.surveyed = [replace(NEW, level=2, known_level=3)]
     assert run("upgrade", "status")[2] == (
         "raftpi: what is new in feature level 3 cannot be used yet: run `raftpi upgrade finish`\n"
     )

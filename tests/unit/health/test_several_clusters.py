@@ -22,7 +22,7 @@ def test_the_newer_cluster_counts_before_the_larger_one():
 
 def test_status_fails_and_a_backup_reads_the_newer_cluster(monkeypatch, capsys):
     client = FakeClient()
-    client.members = SPLIT
+    client.surveyed = SPLIT
     monkeypatch.setattr("raftpi.cli.connection.open_client", client.open)
     assert main(["status", "--endpoints", "127.0.0.1:7201"]) == 4
     said = capsys.readouterr().err
