@@ -67,6 +67,12 @@ def connect_laptop(settings: str) -> None:
     LAPTOP.run("nmcli", "--wait", "0", "connection", "up", PROFILE)
 
 
+def leader_after_a_write() -> str:
+    """Write first, which shows the leader that a reconnected follower keeps up."""
+    BOARDS[1].run("raftpi", "put", "--timeout", "30", "heater", "on")
+    return wait_for_leader().name
+
+
 def test_the_name_server_falls_silent(household: Household, table: Measurements) -> None:
     assert_all_works_with_a_silent_name_server(household, table)
 
@@ -144,7 +150,7 @@ def test_the_leader_with_wifi_loses_its_cable(household: Household, table: Measu
                 computer.run("systemctl", "restart", "avahi-daemon")
                 found = computer.run("getent", "ahosts", f"{pi4.name}.local")
                 assert found.split()[0] in addresses_of(pi4)
-            wait_until(lambda: wait_for_leader().name == pi4.name, "it leads by its priority", 90)
+            wait_until(lambda: leader_after_a_write() == pi4.name, "it leads by its priority", 90)
             fault.callback(network.plug, pi4.number)
             failure = fault.enter_context(outage("cable lost, Wi-Fi stays", table))
         network.pull(pi4.number)
