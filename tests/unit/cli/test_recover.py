@@ -136,7 +136,7 @@ def test_a_cluster_that_works_is_left_alone(
     words: Sequence[str], run: Run, cluster: FakeClient, tmp_path: Path
 ) -> None:
     cluster_id = configuration().cluster_id
-    cluster.members = [leading(peer(1), peer(3), cluster_id=cluster_id), status(3)]
+    cluster.surveyed = [leading(peer(1), peer(3), cluster_id=cluster_id), status(3)]
     assert "The cluster works: pi2 leads it" in run(*words)[1]
     code, _, err = run(*words, *MAKE)
     assert code == 1
@@ -147,7 +147,7 @@ def test_a_cluster_that_works_is_left_alone(
 def test_a_board_with_old_data_is_told_how_to_join_the_new_cluster(
     words: Sequence[str], run: Run, cluster: FakeClient
 ) -> None:
-    cluster.members = [leading(cluster_id=99)]
+    cluster.surveyed = [leading(cluster_id=99)]
     assert "To join it, run `sudo raftpi rejoin --force --start`" in run(*words)[1]
     code, _, err = run(*words, *MAKE)
     assert code == 1
@@ -158,7 +158,7 @@ def test_a_pod_compares_terms_before_indexes_and_names_the_pods_that_are_silent(
     words: Sequence[str], run: Run, cluster: FakeClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("RAFTPI_KUBERNETES_NAME", "pi")
-    cluster.members = [status(2, last_index=3, last_term=2)]
+    cluster.surveyed = [status(2, last_index=3, last_term=2)]
     _, out, err = run(*words)
     assert "Run `raftpi kubernetes offline recover` on pi2" in out
     assert "pi3 did not answer, so the data there was not compared" in err
@@ -167,7 +167,7 @@ def test_a_pod_compares_terms_before_indexes_and_names_the_pods_that_are_silent(
 def test_a_lost_board_that_still_runs_is_named(
     words: Sequence[str], run: Run, cluster: FakeClient
 ) -> None:
-    cluster.members = [status(2, last_index=70)]
+    cluster.surveyed = [status(2, last_index=70)]
     out = run(*words)[1]
     assert "pi2 runs and has more: its last entry is 70." in out
     assert "Run `raftpi recover` on pi2" in out
@@ -247,7 +247,7 @@ def test_rejoin_keeps_the_only_copy_of_the_data(
     assert code == 4
     assert "pi1 is the only member of its cluster" in err
     assert not (tmp_path / "data" / "set-aside-2").exists()
-    cluster.members = [leading()]  # another board has become a new cluster, too
+    cluster.surveyed = [leading()]  # another board has become a new cluster, too
     run(*again)
     assert (tmp_path / "data" / "set-aside-2").exists()
 
@@ -257,11 +257,11 @@ def test_rejoin_adds_a_node_that_the_cluster_does_not_know(
 ) -> None:
     asked: list[tuple[str, int | str]] = []
     fresh = status(1, condition="lost_memory", role="none", standing="none", replica_id=555)
-    cluster.members = [fresh, leading()]
+    cluster.surveyed = [fresh, leading()]
 
     def change(verb: str, node: int | str) -> None:
         asked.append((verb, node))
-        cluster.members = [status(1, replica_id=555), leading(peer(1, replica_id=555))]
+        cluster.surveyed = [status(1, replica_id=555), leading(peer(1, replica_id=555))]
 
     monkeypatch.setattr(cluster, "change_members", change, raising=False)
     monkeypatch.setattr(rejoin, "POLL_S", 0.001)
@@ -273,7 +273,7 @@ def test_rejoin_leaves_a_running_member_alone(
     words: Sequence[str], run: Run, cluster: FakeClient, tmp_path: Path
 ) -> None:
     lock = RealDisk().lock(str(tmp_path / "data" / "lock"))
-    cluster.members = [status(1), leading(peer(1), peer(3))]
+    cluster.surveyed = [status(1), leading(peer(1), peer(3))]
     code, out, err = run("rejoin", "--force", *words[1:])
     lock.release()
     assert code == 0

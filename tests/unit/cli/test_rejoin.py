@@ -145,7 +145,7 @@ class Cluster(FakeClient):
         self.begin([leading(peer(1), peer(3)), status(3)])
 
     def begin(self, members: list[NodeStatus]) -> None:
-        self.members = list(members)
+        self.surveyed = list(members)
 
     def change_members(self, verb: str, node: int | str) -> None:
         self.asked.append((verb, node))
