@@ -147,3 +147,21 @@ def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method)
     printed = {"show": "home\nother\n", "home": f"{wifi}auto", "other": wifi + method}
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert survey.fallbacks() == {"has_second_profile": True, "has_fallback_profile": False}
+
+
+@pytest.mark.parametrize(
+    ("active", "other", "is_fallback"),
+    [
+        ("eth0", "usb0\nshared", False),
+        ("", "usb0\nshared", False),
+        ("eth0", "eth1\nmanual", False),
+        ("eth0", "eth0\nmanual", True),
+        ("eth0", "\nmanual", True),
+        ("", "end0\nmanual", True),
+    ],
+)
+def test_a_profile_of_another_device_is_no_fallback(monkeypatch, active, other, is_fallback):
+    cable = "yes\n802-3-ethernet\n"
+    printed = {"show": f"dhcp:{active}\nother:\n", "dhcp": f"{cable}\nauto", "other": cable + other}
+    monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
+    assert set(survey.fallbacks().values()) == {is_fallback}
