@@ -193,6 +193,13 @@ def test_only_the_address_of_the_name_proves_a_wrong_key(cluster, key, names, fo
     assert ("its key" in str(raised.value)) == bool(found)
 
 
+def test_a_name_that_is_not_listed_is_no_wrong_key(cluster, key):
+    renamed = cluster.endpoint(1, "client").replace("pi1", "pi1-2")
+    with Client(renamed, key=key, timeout_s=1) as client, pytest.raises(Unavailable) as raised:
+        client.members()
+    assert "trusted.toml lists no node with this address" in str(raised.value)
+
+
 def test_avahi_finds_new_addresses_while_the_name_server_is_silent(key):
     store(key, OTHER, OTHER, OTHER)
     with fake_network() as network:
