@@ -3,6 +3,7 @@
 The second test continues the first.
 """
 
+import re
 import subprocess
 from datetime import UTC, datetime
 from functools import partial
@@ -21,6 +22,7 @@ from tests.integration.compatibility.versions import RELEASES
 
 pytestmark = pytest.mark.soak
 COMMIT = RELEASES[-1]
+ROLES = ["follower", "leader", "offline"]
 RELEASED_IMAGE = f"{images.REPOSITORY}:released"
 
 
@@ -63,11 +65,10 @@ def test_gateways_write_when_the_name_server_is_lost_with_the_leader(release):
     release.kubectl("cordon", "node")
     release.kubectl("delete", "pod", leader)
 
-    notes = ""
     for pod in others:
         inside, url = ("exec", pod, "--"), "http://127.0.0.1:8000/v1/kv/greeting"
         release.kubectl(*inside, PYTHON, "-c", REQUEST, "PUT", url, token, pod)
         assert release.kubectl(*inside, PYTHON, "-c", REQUEST, "GET", url, token, "") == pod
-        notes += release.kubernetes.sandbox.attempt("kubectl", *inside, "raftpi", "status").stderr
-    assert "check the name server" in notes
-    assert "recover" not in notes
+        status = release.kubernetes.sandbox.attempt("kubectl", *inside, "raftpi", "status")
+        assert sorted(re.findall("leader|follower|offline", status.stdout)[:3]) == ROLES
+        assert "recover" not in status.stderr
