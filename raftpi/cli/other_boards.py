@@ -3,6 +3,7 @@
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import SURVEY_TIMEOUT_S, ask_all
@@ -12,6 +13,7 @@ from raftpi.errors import RaftpiError
 from raftpi.health.verdict import Verdict, cannot_tell
 from raftpi.recovery.presence import Presence, Probe, probe_boards
 from raftpi.status import NodeStatus
+from raftpi.transport.address_hints import BOARD_HINTS, HINTS_NAME, AddressHints
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -65,7 +67,12 @@ class OtherBoards:
 def probe_others(target: ConfiguredTarget) -> dict[str, Probe]:
     """Try the other boards of the configuration file. A firewall may hide one of two ports."""
     others = [one for one in target.read_config().members if one.id != target.node_id]
-    return probe_boards({one.name: (one.client, one.peer) for one in others})
+    # The former address of a lost pod may belong to one that runs.
+    paths = () if target.is_in_pod else (BOARD_HINTS, Path(target.data, HINTS_NAME))
+    hints = [AddressHints(path, may_write=False) for path in paths]
+    for stored in hints:
+        stored.reread()
+    return probe_boards({one.name: (one.client, one.peer) for one in others}, hints)
 
 
 def ask_others(target: ConfiguredTarget, timeout_s: float | None) -> OtherBoards:

@@ -3,6 +3,9 @@
 The key may be missing or rejected, and the board may be slow. So its ports are tried with plain
 connections, which need no key and work with every release. A board behind a broken link looks like
 one that is off: no check can tell these apart.
+
+A name may fail, or give the address of a pulled cable. So the stored addresses are tried too. An
+open port there counts, but silence does not, because the board may have another address now.
 """
 
 import errno
@@ -10,9 +13,11 @@ import socket
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from enum import IntEnum
+from functools import partial
 from typing import NamedTuple
 
-from raftpi.formats.endpoint import parse_endpoint
+from raftpi.formats.endpoint import name_in, parse_endpoint, with_address
+from raftpi.transport.address_hints import HINTS_NAME, AddressHints
 from raftpi.transport.resolver import look_up
 
 # TCP repeats its first packet after 1 s and 3 s, and Linux gives up a silent neighbour after 3 s.
@@ -35,12 +40,28 @@ class Probe(NamedTuple):
     seen: str = ""
 
 
-def probe_boards(endpoints: Mapping[str, Sequence[str]]) -> dict[str, Probe]:
+def probe_boards(
+    endpoints: Mapping[str, Sequence[str]], hints: Sequence[AddressHints] = ()
+) -> dict[str, Probe]:
     """Try the endpoints of all boards at the same time. Both mappings are by the board's name."""
-    every = [endpoint for board in endpoints.values() for endpoint in board]
-    with ThreadPoolExecutor(max(1, len(every))) as pool:
-        found = dict(zip(every, pool.map(_probe, every), strict=True))
-    return {name: max(found[one] for one in board) for name, board in endpoints.items()}
+    tasks = [(name, partial(_probe, one)) for name, board in endpoints.items() for one in board]
+    tasks += [
+        (name, partial(_probe_stored, endpoint, address))
+        for name, board in endpoints.items()
+        for endpoint in board
+        for stored in hints
+        for address in stored.addresses(name_in(endpoint))
+    ]
+    with ThreadPoolExecutor(max(1, len(tasks))) as pool:
+        running = [(name, pool.submit(task)) for name, task in tasks]
+    return {name: max(one.result() for of, one in running if of == name) for name in endpoints}
+
+
+def _probe_stored(endpoint: str, address: str) -> Probe:
+    found = _probe(with_address(endpoint, address))
+    if found.presence is not Presence.LISTENS:
+        return Probe(Presence.OFF)  # the lowest value, so the name decides
+    return Probe(Presence.LISTENS, f"{found.seen}, and is its address in {HINTS_NAME}")
 
 
 def _probe(endpoint: str) -> Probe:
