@@ -9,7 +9,6 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 
 from raftpi import __version__
@@ -25,7 +24,7 @@ from raftpi.health.several_clusters import clusters_in, split_problem, split_rem
 from raftpi.status import NodeStatus
 from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.diagnosis import Cause, diagnose, known_addresses
-from raftpi.transport.resolver import look_up
+from raftpi.transport.resolver import look_up_all
 
 # --- connections to the other members -------------------------------------------------------
 
@@ -58,15 +57,14 @@ def reach_all(
 
     `hints` is the result of `proven_hints`.
     """
-    hosts = set(map(name_in, endpoints)) - {""}
-    _run_all([partial(look_up, host) for host in hosts])
+    look_up_all(set(map(name_in, endpoints)) - {""}, DEADLINE_S)
     probes = [_Probe(endpoint, (hints or {}).get(endpoint)) for endpoint in endpoints]
     _run_all([probe.run for probe in probes])
     return {probe.endpoint: probe.result() for probe in probes}
 
 
 def _run_all(tasks: Sequence[Callable[[], object]]) -> None:
-    # Daemon threads, so that a name server that does not answer cannot keep the command running.
+    # Daemon threads, so that a board that does not answer cannot keep the command running.
     threads = [threading.Thread(target=task, daemon=True) for task in tasks]
     until_s = time.monotonic() + DEADLINE_S
     for thread in threads:
@@ -373,6 +371,9 @@ def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
     if not own.leader:
         text = f"{config.me.name} has no leader ({own.condition}, {own.role})"
         return problem(CLUSTER_NAME, text, "start the other boards: a majority must be connected")
+    if alone := ", ".join(status.name for status in survey.statuses if not status.leader):
+        text = f"{config.me.name} has a leader, but {alone} has none"
+        return problem(CLUSTER_NAME, text, f"see `reach`, and run this on {alone} too")
     if not survey.may_ask_all and len(survey.statuses) < len(config.members):
         text = f"{config.me.name} has a leader; the others cannot be asked without a client key"
         return unknown(CLUSTER_NAME, text, "run this with sudo, or name a key in RAFTPI_KEY")

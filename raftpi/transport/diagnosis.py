@@ -44,9 +44,8 @@ def diagnose(
     made. It waits for avahi for up to `wait_s`.
     """
     interfaces = connected_interfaces()
-    if interfaces is not None and not any(interfaces.values()) and all(map(is_local, answering)):
-        remote = [endpoint for endpoint in silent if not is_local(endpoint)]
-        return dict.fromkeys(remote, NO_ADDRESS if interfaces else NO_LINK)
+    if (missing := _missing_network(interfaces)) and all(map(is_local, answering)):
+        return {endpoint: missing for endpoint in silent if not is_local(endpoint)}
     hosts = {endpoint: name_in(endpoint) for endpoint in (*silent, *answering)}
     addresses = {host: known_addresses(host, hints) for host in hosts.values() if is_mdns(host)}
     problems = {host: text for host in hosts.values() if host and (text := name_problem(host))}
@@ -68,6 +67,17 @@ def diagnose(
     return causes
 
 
+def missing_network(endpoints: Iterable[str]) -> Cause | None:
+    """Return the cause if all these endpoints need a network, and this computer has none."""
+    return None if any(map(is_local, endpoints)) else _missing_network(connected_interfaces())
+
+
+def _missing_network(interfaces: dict[str, str] | None) -> Cause | None:
+    if interfaces is None or any(interfaces.values()):
+        return None
+    return NO_ADDRESS if interfaces else NO_LINK
+
+
 def sentences(causes: Iterable[Cause]) -> list[str]:
     """Return the causes as text. Those with the same remedy share a sentence."""
     texts: dict[str, list[str]] = {}
@@ -77,9 +87,12 @@ def sentences(causes: Iterable[Cause]) -> list[str]:
 
 
 def known_addresses(host: str, hints: AddressHints | None) -> list[str]:
-    """Return the addresses that lookups gave for a name, then the stored ones, without brackets."""
+    """Return the stored addresses of a name, then those of lookups, without brackets.
+
+    Another device may have taken the name, and only a key has proved the stored ones.
+    """
     stored = hints.likely(host) if hints else ()
-    return [one.strip("[]") for one in dict.fromkeys((*last_addresses(host), *stored))]
+    return [one.strip("[]") for one in dict.fromkeys((*stored, *last_addresses(host)))]
 
 
 def is_local(endpoint: str) -> bool:

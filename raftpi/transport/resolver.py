@@ -12,7 +12,7 @@ for the whole process: a gateway's client then uses those that its status feeds 
 
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from threading import Lock, Thread, get_ident
@@ -79,6 +79,17 @@ def look_up(host: str) -> tuple[str, ...]:
         return addresses
     finally:
         _running.pop(get_ident(), None)
+
+
+def look_up_all(hosts: Iterable[str], wait_s: float) -> None:
+    """Look up names at the same time, for `last_addresses` and `name_problem`."""
+    # Daemon threads, so that a silent name server cannot keep the program running.
+    threads = [Thread(target=look_up, args=(host,), daemon=True) for host in hosts]
+    until_us = clock.now_us() + wait_s * 1e6
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(max(0.0, until_us - clock.now_us()) / 1e6)
 
 
 def last_addresses(host: str) -> tuple[str, ...]:

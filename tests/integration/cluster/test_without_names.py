@@ -6,14 +6,17 @@ import subprocess
 import sys
 import threading
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from raftpi.cli import connection
 from raftpi.cli.main import main
+from raftpi.cli.other_boards import OtherBoards, probe_others
 from raftpi.client import Client
 from raftpi.client.tools.cluster_monitor import open_status_feeds
+from raftpi.config.file import load_config
 from raftpi.errors import Unavailable
 from raftpi.recovery.presence import Presence, probe_boards
 from raftpi.transport import resolver
@@ -235,6 +238,43 @@ def test_silence_at_a_stored_address_is_no_proof_for_a_guard(cluster, key, names
         assert client.status() == []
     [probe] = probe_boards({"pi2": [cluster.endpoint(2, "client")]}).values()
     assert probe.presence is Presence.UNKNOWN
+
+
+@pytest.mark.parametrize("found", [[], [OTHER]])
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_an_open_port_at_a_stored_address_stops_a_guard(cluster, tmp_path, found, is_stored):
+    """The name fails, or gives the address of a pulled cable."""
+    store(tmp_path / "bob.key", *[RIGHT if is_stored else DEAD] * 3)
+    config = load_config(cluster.home(1) / "raftpi.toml")
+    target = SimpleNamespace(node_id=1, data=tmp_path, is_in_pod=False, read_config=lambda: config)
+    with fake_network() as network:
+        network.names = dict.fromkeys(HOSTS, found)
+        probes = probe_others(target)
+    by_name = Presence.OFF if found else Presence.UNKNOWN
+    assert {one.presence for one in probes.values()} == {Presence.LISTENS if is_stored else by_name}
+    assert bool(OtherBoards(probes).not_off(["pi2", "pi3"], "recover")) == is_stored
+
+
+def test_a_command_says_that_this_computer_has_no_network(key, capsys):
+    with fake_network() as network:
+        network.interfaces = {}
+        assert main(["put", "heater", "on", "--key", str(key), "--timeout", "0.5"]) == 4
+    said = capsys.readouterr().err
+    assert "this computer is connected to no network" in said
+    assert "the name" not in said
+
+
+@pytest.mark.parametrize("leader", [0, 1])
+def test_status_checks_the_names_of_nodes_without_a_leader(key, capsys, monkeypatch, leader):
+    store(key, RIGHT, RIGHT, RIGHT)
+    survey = connection.survey
+    monkeypatch.setattr(
+        "raftpi.cli.commands.status.survey",
+        lambda *words: [replace(one, leader=leader) for one in survey(*words)],
+    )
+    with fake_network():
+        main(["status", "--key", str(key)])
+    assert ("the name pi2.local does not resolve" in capsys.readouterr().err) == (not leader)
 
 
 @pytest.mark.parametrize("words", [["put", "heater", "on"], ["status"]])

@@ -17,7 +17,9 @@ from raftpi.doctor.network import (
     proven_hints,
     reach_all,
 )
+from raftpi.transport import resolver
 from raftpi.transport.address_hints import AddressHints
+from raftpi.transport.diagnosis import known_addresses
 from tests.support.fake_network import FakeNetwork, fake_network
 from tests.unit.doctor.configs import config_in
 
@@ -66,6 +68,15 @@ def test_a_lookup_that_hangs_is_advice_if_the_stored_address_answers(
     assert (pi2.severity, pi3.severity) == (Severity.ADVICE, Severity.PROBLEM)
     assert pi2.text.startswith("answers at 127.0.0.1, but ")
     assert "name server" in pi2.remedy
+
+
+def test_a_device_that_has_taken_the_name_is_not_the_board(
+    network: FakeNetwork, tmp_path: Path
+) -> None:
+    network.names, hints = {"pi2.local": ["127.0.0.5"]}, AddressHints()
+    resolver.look_up("pi2.local")
+    hints.confirm("pi2.local", "127.0.0.1")
+    assert known_addresses("pi2.local", hints) == ["127.0.0.1", "127.0.0.5"]
 
 
 def test_a_renamed_board_says_so(network: FakeNetwork, tmp_path: Path) -> None:

@@ -259,6 +259,7 @@ def test_a_cluster_with_a_leader_is_ok(tmp_path: Path) -> None:
         ((status(2), status(3)), ("pi1",), "the daemon of this board (pi1)"),
         ((status(1), status(2)), ("pi3",), "no answer from pi3"),
         ((status(1, leader=0), status(2)), (), "has no leader"),
+        ((status(1), status(2), status(3, leader=0)), (), "but pi3 has none"),
         (
             (status(1), status(2, needs_person="disk full")),
             (),
