@@ -17,7 +17,7 @@ from functools import partial
 from typing import NamedTuple
 
 from raftpi.formats.endpoint import name_in, parse_endpoint, with_address
-from raftpi.transport.address_hints import HINTS_NAME, AddressHints
+from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.resolver import look_up
 
 # TCP repeats its first packet after 1 s and 3 s, and Linux gives up a silent neighbour after 3 s.
@@ -45,23 +45,38 @@ def probe_boards(
 ) -> dict[str, Probe]:
     """Try the endpoints of all boards at the same time. Both mappings are by the board's name."""
     tasks = [(name, partial(_probe, one)) for name, board in endpoints.items() for one in board]
-    tasks += [
-        (name, partial(_probe_stored, endpoint, address))
-        for name, board in endpoints.items()
-        for endpoint in board
-        for stored in hints
-        for address in stored.addresses(name_in(endpoint))
-    ]
+    for stored in hints:
+        known = {one: stored.addresses(name_in(one)) for b in endpoints.values() for one in b}
+        newest = {address for addresses in known.values() for address in addresses[:1]}
+        tasks += [
+            (name, partial(_probe_stored, endpoint, address, stored))
+            for name, board in endpoints.items()
+            for endpoint in board
+            for place, address in enumerate(known[endpoint])
+            if place == 0 or address not in newest  # or another board has it by now
+        ]
     with ThreadPoolExecutor(max(1, len(tasks))) as pool:
         running = [(name, pool.submit(task)) for name, task in tasks]
     return {name: max(one.result() for of, one in running if of == name) for name in endpoints}
 
 
-def _probe_stored(endpoint: str, address: str) -> Probe:
-    found = _probe(with_address(endpoint, address))
+def _probe_stored(endpoint: str, address: str, stored: AddressHints) -> Probe:
+    found = Probe(Presence.OFF) if _is_own(address) else _probe(with_address(endpoint, address))
     if found.presence is not Presence.LISTENS:
         return Probe(Presence.OFF)  # the lowest value, so the name decides
-    return Probe(Presence.LISTENS, f"{found.seen}, and is its address in {HINTS_NAME}")
+    hint = f"if another device has this stored address now, delete {stored.path}"
+    return Probe(Presence.LISTENS, f"{found.seen} ({hint})")
+
+
+def _is_own(address: str) -> bool:
+    """Return whether this computer has the address now, unless it is one for loopback."""
+    family = socket.AF_INET6 if address.startswith("[") else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((address.strip("[]"), 9))  # this sends nothing
+            return not address.startswith("127.") and probe.getsockname()[0] == address.strip("[]")
+    except OSError:
+        return False
 
 
 def _probe(endpoint: str) -> Probe:

@@ -30,7 +30,7 @@ class AddressHints:
 
     def __init__(self, path: Path | None = None, may_write: bool = True) -> None:
         """Read nothing yet. Without `path`, the addresses stay in memory."""
-        self._path = path
+        self.path = path
         self._may_write = may_write
         self._changes: FileChanges | None = None
         self._addresses: dict[str, tuple[str, ...]] = {}
@@ -41,7 +41,7 @@ class AddressHints:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Let a `ClientKey` be sent to another process, which reads the file itself."""
-        return AddressHints, (self._path, self._may_write)
+        return AddressHints, (self.path, self._may_write)
 
     def addresses(self, host: str) -> tuple[str, ...]:
         """Return all addresses of a host as endpoints contain them, the most recent first."""
@@ -64,10 +64,10 @@ class AddressHints:
 
     def reread(self) -> None:
         """Add the addresses in the file, unless it is unchanged since the last call."""
-        if self._path is None or (self._changes is not None and not self._changes.take()):
+        if self.path is None or (self._changes is not None and not self._changes.take()):
             return
-        changes = self._changes or FileChanges(self._path)
-        for line in _read_lines(self._path):
+        changes = self._changes or FileChanges(self.path)
+        for line in _read_lines(self.path):
             host, *addresses = line.partition("#")[0].split() or [""]
             for address in reversed(addresses):
                 self._add(host, address)
@@ -88,10 +88,10 @@ class AddressHints:
 
     def _save_soon(self) -> None:
         self._is_changed = True
-        if self._path and self._may_write and not self._writing.locked():
+        if self.path and self._may_write and not self._writing.locked():
             name = "raftpi addresses"
             with suppress(RuntimeError):  # no further thread is allowed
-                Thread(target=self._save, args=(self._path,), name=name, daemon=False).start()
+                Thread(target=self._save, args=(self.path,), name=name, daemon=False).start()
 
     def _save(self, path: Path) -> None:
         while self._is_changed and self._writing.acquire(blocking=False):

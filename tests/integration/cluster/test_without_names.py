@@ -18,8 +18,10 @@ from raftpi.client import Client
 from raftpi.client.tools.cluster_monitor import open_status_feeds
 from raftpi.config.file import load_config
 from raftpi.errors import Unavailable
+from raftpi.recovery import presence
 from raftpi.recovery.presence import Presence, probe_boards
 from raftpi.transport import resolver
+from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.keys import format_trust, make_key_pair
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.support.fake_network import fake_network
@@ -253,6 +255,19 @@ def test_an_open_port_at_a_stored_address_stops_a_guard(cluster, tmp_path, found
     by_name = Presence.OFF if found else Presence.UNKNOWN
     assert {one.presence for one in probes.values()} == {Presence.LISTENS if is_stored else by_name}
     assert bool(OtherBoards(probes).not_off(["pi2", "pi3"], "recover")) == is_stored
+
+
+@pytest.mark.parametrize("owner", ["this board", "pi2", "a stranger"])
+def test_a_guard_knows_who_has_a_former_address_now(cluster, tmp_path, monkeypatch, owner):
+    hints = AddressHints(tmp_path / "known-addresses", may_write=False)
+    hints.confirm("pi3.local", RIGHT)
+    hints.confirm("pi3.local", DEAD)
+    hints.confirm("pi2.local", RIGHT if owner == "pi2" else OTHER)
+    assert not presence._is_own(RIGHT)
+    monkeypatch.setattr(presence, "_is_own", lambda _: owner == "this board")
+    with fake_network():
+        pi3 = probe_boards({f"pi{n}": [cluster.endpoint(n, "client")] for n in (2, 3)}, [hints])
+    assert (f"delete {hints.path}" in pi3["pi3"].seen) == (owner == "a stranger")
 
 
 def test_a_command_says_that_this_computer_has_no_network(key, capsys):
