@@ -47,13 +47,13 @@ def probe_boards(
     tasks = [(name, partial(_probe, one)) for name, board in endpoints.items() for one in board]
     for stored in hints:
         known = {one: stored.addresses(name_in(one)) for b in endpoints.values() for one in b}
-        newest = {address for addresses in known.values() for address in addresses[:1]}
+        newest = {with_address(one, found[0]) for one, found in known.items() if found}
         tasks += [
             (name, partial(_probe_stored, endpoint, address, stored))
             for name, board in endpoints.items()
             for endpoint in board
             for place, address in enumerate(known[endpoint])
-            if place == 0 or address not in newest  # or another board has it by now
+            if place == 0 or with_address(endpoint, address) not in newest  # another board's now
         ]
     with ThreadPoolExecutor(max(1, len(tasks))) as pool:
         running = [(name, pool.submit(task)) for name, task in tasks]

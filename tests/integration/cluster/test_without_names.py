@@ -257,17 +257,19 @@ def test_an_open_port_at_a_stored_address_stops_a_guard(cluster, tmp_path, found
     assert bool(OtherBoards(probes).not_off(["pi2", "pi3"], "recover")) == is_stored
 
 
-@pytest.mark.parametrize("owner", ["this board", "pi2", "a stranger"])
+@pytest.mark.parametrize("owner", ["this board", "pi2", "pi2 with other ports", "a stranger"])
 def test_a_guard_knows_who_has_a_former_address_now(cluster, tmp_path, monkeypatch, owner):
     hints = AddressHints(tmp_path / "known-addresses", may_write=False)
     hints.confirm("pi3.local", RIGHT)
     hints.confirm("pi3.local", DEAD)
-    hints.confirm("pi2.local", RIGHT if owner == "pi2" else OTHER)
+    hints.confirm("pi2.local", RIGHT if "pi2" in owner else OTHER)
     assert not presence._is_own(RIGHT)
     monkeypatch.setattr(presence, "_is_own", lambda _: owner == "this board")
     with fake_network():
-        pi3 = probe_boards({f"pi{n}": [cluster.endpoint(n, "client")] for n in (2, 3)}, [hints])
-    assert (f"delete {hints.path}" in pi3["pi3"].seen) == (owner == "a stranger")
+        pi3 = cluster.endpoint(3, "client")
+        pi2 = pi3.replace("pi3", "pi2") if owner == "pi2" else cluster.endpoint(2, "client")
+        seen = probe_boards({"pi2": [pi2], "pi3": [pi3]}, [hints])["pi3"].seen
+    assert (f"delete {hints.path}" in seen) == (owner in ("a stranger", "pi2 with other ports"))
 
 
 def test_a_command_says_that_this_computer_has_no_network(key, capsys):
