@@ -64,7 +64,9 @@ class Outage:
 
 
 @contextmanager
-def outage(name: str, table: Measurements, *, keeps_locks: bool = True) -> Iterator[Outage]:
+def outage(
+    name: str, table: Measurements, *, keeps_locks: bool = True, ttl_s: int = LOCK_TTL_S
+) -> Iterator[Outage]:
     """Let the laptop write, and each computer hold a lock. At the end, check that none is lost."""
     # These programs run as root, so that the owner's commands do not use the addresses they store.
     settings = LAPTOP.path("/root/.config/raftpi")
@@ -73,7 +75,7 @@ def outage(name: str, table: Measurements, *, keeps_locks: bool = True) -> Itera
     prefix = f"run{now_us()}"
     with _writing(prefix, table), ExitStack() as holders:
         for computer in COMPUTERS:
-            holders.enter_context(_holding(computer, f"{prefix}-{computer.name}"))
+            holders.enter_context(_holding(computer, f"{prefix}-{computer.name}", ttl_s))
         yield Outage(name, table)
         if keeps_locks:
             lost = [journal(c, HOLDER, 5) for c in COMPUTERS if not is_active(c, HOLDER)]
@@ -117,10 +119,10 @@ def _service(computer: Board, unit: str, *words: str) -> Iterator[None]:
 
 
 @contextmanager
-def _holding(computer: Board, lock: str) -> Iterator[None]:
+def _holding(computer: Board, lock: str, ttl_s: int) -> Iterator[None]:
     raftpi = f"{HOME}/.local/bin/raftpi" if computer is LAPTOP else "raftpi"
     work = f"touch /run/{lock}; exec sleep infinity"
-    with _service(computer, HOLDER, raftpi, "lock", lock, "sh", "-c", work):
+    with _service(computer, HOLDER, raftpi, "lock", f"--ttl={ttl_s}", lock, "sh", "-c", work):
         wait_until(computer.path(f"/run/{lock}").exists, f"{computer.name} holds its lock")
         yield
 

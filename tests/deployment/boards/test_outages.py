@@ -30,6 +30,9 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 OTHER_SUBNET, LINK_LOCAL = "192.168.178", "169.254"
 # avahi keeps an address for 120 s.
 PAST_CACHES_S = 130
+# A cluster that is created with the timing `wifi` raises the default time to live to this. The one
+# here is created with `wired`, and 10 s do not outlast every election of `wifi`.
+WIFI_TTL_S = 15
 PROFILE = "Wired connection 1"
 
 
@@ -152,7 +155,9 @@ def test_the_leader_with_wifi_loses_its_cable(household: Household, table: Measu
                 assert found.split()[0] in addresses_of(pi4)
             wait_until(lambda: leader_after_a_write() == pi4.name, "it leads by its priority", 90)
             fault.callback(network.plug, pi4.number)
-            failure = fault.enter_context(outage("cable lost, Wi-Fi stays", table))
+            failure = fault.enter_context(
+                outage("cable lost, Wi-Fi stays", table, ttl_s=WIFI_TTL_S)
+            )
         network.pull(pi4.number)
         failure.assert_puts_are_fast(PAST_CACHES_S)
         assert wait_for_leader().name == pi4.name
