@@ -26,10 +26,17 @@ from raftpi.raft.state import SLOW_LINK_US_PER_BYTE
 # The time between two samples, unless the heartbeat interval is longer. An answer is late if the
 # next sample comes first. TCP needs at least 200 ms to notice a lost packet.
 SAMPLE_US = 250_000
-# A link is weak if LATE_COUNT samples were late in each of the last WINDOW_COUNT windows. One
-# window is longer than a Wi-Fi scan, so a scan reaches two at most.
-WINDOW_SAMPLE_COUNT = 20
-WINDOW_COUNT = 3
+KEPT_SAMPLE_COUNT = 60
+# A disturbance lasts as long as its late samples are at most this many samples apart.
+GAP_SAMPLE_COUNT = 10
+# If it lasts longer than a Wi-Fi scan, the followers begin to test their own links.
+SCAN_SAMPLE_COUNT = 20
+# The link is weak if it lasts this long, with so many late samples in its last part of that length.
+WEAK_SAMPLE_COUNT = 36
+WEAK_LATE_COUNT = 8
+# A follower offers to lead after so many samples in time.
+OFFER_SAMPLE_COUNT = 16
+# A follower is not steady if it is late so many times.
 LATE_COUNT = 3
 # A follower probes the others for this long after each probe of its leader.
 PROBING_US = 10_000_000
@@ -65,11 +72,12 @@ class LinkMonitor:
         self._probing_until_us = -NEVER_US
         self._handed_over_us = -NEVER_US
         self._retry_us = 0
-        # For each leader: when it has last sent a probe, because its quorum was late.
+        self._probing_leader = 0
+        # For each leader: when its term has ended while it sent probes.
         self._weak_us: dict[int, int] = {}
         self._sampled_us = -NEVER_US
         # For each sample: who answered in time, and how many bytes the followers had confirmed.
-        self._samples: deque[set[int]] = deque(maxlen=WINDOW_COUNT * WINDOW_SAMPLE_COUNT)
+        self._samples: deque[set[int]] = deque(maxlen=KEPT_SAMPLE_COUNT)
         self._confirmed_bytes: deque[int] = deque(maxlen=self._samples.maxlen)
         self._is_weak = False
         # The results of `is_steady` since the last sample. It is called in each turn of the loop.
@@ -82,6 +90,8 @@ class LinkMonitor:
         """Take a sample and send probes, if that is due."""
         state = self._state
         leads = state.role is Role.LEADER
+        if state.current_term != self._term and now_us < self._probing_until_us:
+            self._weak_us[self._probing_leader] = now_us
         if state.current_term != self._term or not (leads or now_us < self._probing_until_us):
             self._stop()
             return
@@ -97,14 +107,19 @@ class LinkMonitor:
             self._samples.append(in_time)
             followers = state.leadership.progress.values()
             self._confirmed_bytes.append(sum(one.confirmed_bytes for one in followers))
+        is_suspect = False
         if leads:
-            self._is_weak = self._is_quorum_often_late() and not self._is_link_full(interval_us)
+            ages = self._disturbance()
+            length = ages[-1] - ages[0] if ages else 0
+            is_suspect = length >= SCAN_SAMPLE_COUNT and not self._is_link_full(interval_us)
+            is_often = sum(age <= WEAK_SAMPLE_COUNT for age in ages) >= WEAK_LATE_COUNT
+            self._is_weak = is_suspect and is_often and length >= WEAK_SAMPLE_COUNT
             # A little late, so that an idle leader wakes only for its heartbeats.
             has_timer = self._wakes_leader and state.peers()
             self.due_us = now_us + interval_us * 21 // 20 if has_timer else NEVER_US
         else:
             self.due_us = now_us + interval_us
-        if self._is_weak or not leads:
+        if is_suspect or not leads:
             self._probe_voters()
 
     def receive(self, probe: LinkProbe, now_us: int) -> None:
@@ -116,7 +131,7 @@ class LinkMonitor:
                 return
             if probe.sender == state.leader_id:
                 self._probing_until_us = now_us + PROBING_US
-                self._weak_us[probe.sender] = now_us
+                self._probing_leader = probe.sender
             answer = LinkProbe(
                 sender=state.replica_id,
                 receiver=probe.sender,
@@ -180,12 +195,15 @@ class LinkMonitor:
         incomplete = [one for one in samples if len(one) < peer_count]
         return sum(not is_quorum(state.cluster, [state.replica_id, *one]) for one in incomplete)
 
-    def _is_quorum_often_late(self) -> bool:
-        newest_first = list(reversed(self._samples))
-        return all(
-            self._late_count(newest_first[start : start + WINDOW_SAMPLE_COUNT]) >= LATE_COUNT
-            for start in range(0, WINDOW_COUNT * WINDOW_SAMPLE_COUNT, WINDOW_SAMPLE_COUNT)
-        )
+    def _disturbance(self) -> list[int]:
+        """Return how many samples ago the quorum was late in the present disturbance, if any."""
+        ages: list[int] = []
+        for age, sample in enumerate(reversed(self._samples)):
+            if age - max(ages, default=0) > GAP_SAMPLE_COUNT:
+                break
+            if self._late_count([sample]):
+                ages.append(age)
+        return ages
 
     def _is_link_full(self, interval_us: int) -> bool:
         """Return whether so much data has arrived that answers would be late without any loss."""
@@ -193,9 +211,9 @@ class LinkMonitor:
         return carried_bytes * SLOW_LINK_US_PER_BYTE >= len(self._samples) * interval_us
 
     def _offers_to_lead(self, now_us: int) -> bool:
-        window = list(self._samples)[-WINDOW_SAMPLE_COUNT:]
+        window = list(self._samples)[-OFFER_SAMPLE_COUNT:]
         return (
-            len(window) == WINDOW_SAMPLE_COUNT
+            len(window) == OFFER_SAMPLE_COUNT
             and self._late_count(window) == 0
             and now_us - self._handed_over_us >= HOLD_DOWN_US
         )
