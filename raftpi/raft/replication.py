@@ -210,10 +210,14 @@ def on_connection_lost(state: ReplicaState, peer: int) -> None:
 
 
 def on_unreachable(state: ReplicaState, peer: int) -> None:
-    """Probe this follower again after its next heartbeat response: a message to it was lost."""
+    """Probe this follower again after its next heartbeat response: a message to it was lost.
+
+    If it has acknowledged nothing to this leader, that does not mean that its log is empty.
+    """
     progress = state.leadership.progress.get(peer)
     if progress is not None and progress.state is not ProgressState.SNAPSHOT:
-        progress.become_probe(progress.match_index + 1)
+        is_known = progress.match_index > 0
+        progress.become_probe(progress.match_index + 1 if is_known else progress.next_index)
         progress.probe_sent = True
         progress.appended_since_heartbeat = False
 
