@@ -397,8 +397,9 @@ KEYS: tuple[ConfigKey, ...] = (
         minimum=100,
         maximum=100_000_000,
         default=20_000,
-        doc="make a snapshot after this number of log entries. If the data is large: when the log "
-        "is half as large as the data, or after 25 times this number",
+        doc="make a snapshot after this number of log entries; a large transaction counts as many. "
+        "If the data is large: when the log is half as large as the data, or after 25 times this "
+        "number",
     ),
     ConfigKey(
         section="storage",

@@ -56,13 +56,18 @@ class BulkFrames:
         if self._node.applied_index >= self._node.raft.state.commit_index:
             self._unapplied_bytes = 0
 
+    @property
+    def has_more(self) -> bool:
+        """Whether a frame can be handled. While a snapshot must shorten the log first, none can."""
+        return (
+            bool(self.waiting)
+            and self._unapplied_bytes < UNAPPLIED_BYTES
+            and not self._node.is_log_too_long()
+        )
+
     def take(self) -> Iterator[PeerFrame]:
         """Remove and yield the frames that the node may handle now."""
-        while (
-            self.waiting
-            and self._unapplied_bytes < UNAPPLIED_BYTES
-            and self._node.budget.allows("receive entries")
-        ):
+        while self.has_more and self._node.budget.allows("receive entries"):
             self._node.budget.spend(MESSAGE_COST)
             self._unapplied_bytes += len(self.waiting[0].data)
             yield self.waiting.popleft()

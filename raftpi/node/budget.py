@@ -24,12 +24,14 @@ PIECE_COUNT = 64
 Work = Literal[
     "receive entries",
     "receive requests",
+    "admit commands",
     "check rights",
     "count leases",
     "end leases",
     "propose",
     "send entries",
     "apply",
+    "queue reads",
     "answer reads",
     "decide held",
     "renew",
@@ -48,11 +50,12 @@ Item = TypeVar("Item")
 class Budget:
     """What is left of this turn. While `has_more`, the next turn must begin at once."""
 
-    __slots__ = ("_first", "_left", "_waiting", "has_more")
+    __slots__ = ("_first", "_left", "_turn_cost", "_waiting", "has_more")
 
-    def __init__(self) -> None:
+    def __init__(self, turn_cost: int = 0) -> None:
+        """Use `turn_cost`, or TURN_COST. With a small one, the simulator makes all work wait."""
         self.has_more = False
-        self._left = TURN_COST
+        self._left = self._turn_cost = turn_cost or TURN_COST
         self._waiting: list[Work] = []
         # The kind for which this turn is reserved, until it has asked.
         self._first: Work | None = None
@@ -82,6 +85,6 @@ class Budget:
 
     def end_turn(self) -> None:
         """Renew the budget for the next turn."""
-        self._left = TURN_COST
+        self._left = self._turn_cost
         self.has_more = bool(self._waiting)
         self._first = self._waiting.pop(0) if self.has_more else None

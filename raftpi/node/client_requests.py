@@ -23,12 +23,12 @@ from raftpi.node.interfaces import (
     MembershipChangeStarted,
     NotLeader,
     OutcomeUnknown,
-    QueryAnswered,
     RequestOutcome,
     RequestRejected,
     TransferStarted,
 )
 from raftpi.node.members import JoiningNodes, MemberChange, PeerLiveness, ReplicaLocations
+from raftpi.node.overload import REJECTION_COST, ReadQueue, WriteWindow
 from raftpi.node.silence import why_writes_would_stop
 from raftpi.node.state_machine import GROWTH_OVERHEAD_BYTES, RequestMachine
 from raftpi.raft import roles
@@ -65,8 +65,6 @@ HELD_ENTRIES_BYTES = 128 * 1024
 # A new leader appends no command while more entries than this are not applied. To count their
 # growth would take too long, and the command could not be answered before they are applied.
 UNAPPLIED_COUNT = 10_000
-# What it costs to find out why a request is rejected, and to say so. See `budget.py`.
-REJECTION_COST = 8
 
 
 def waits_for_leader(raft: Raft, now_us: int) -> bool:
@@ -244,6 +242,8 @@ class ClientRequests:
         # Commands that do not fit now, see `_take_proposals`.
         self.held = PendingRequests(first_read_id=HELD_READ_ID)
         self.has_accepted_held = False
+        # Held commands that may fit once more of the log is applied.
+        self._deferred: list[WaitingCommand] = []
         self.group_commit = GroupCommit(driver.raft.state.limits.group_wait_us)
         self._held_bytes = 0
         self.has_lost_memory = False
@@ -259,6 +259,8 @@ class ClientRequests:
         self._lag = lag
         self._limits = limits
         self._budget = budget
+        self.due_reads = ReadQueue(budget, self.reject_as_overloaded)
+        self._window = WriteWindow()
         self._growth = PendingGrowth()
         self._refused = RefusedCommands()
         self._led_term = 0
@@ -448,6 +450,8 @@ class ClientRequests:
         self.connection_lost()
         self.group_commit.end_wait()
         self.give_up(self.waiting.take_all_commands())
+        self._give_up_held(self._deferred)
+        self._deferred = []
 
     def give_up(self, requests: Iterable[object], *, may_have_run: bool = True) -> None:
         """Answer these requests so that their clients repeat them at the next leader."""
@@ -492,6 +496,9 @@ class ClientRequests:
     def release_growth(self, applied_index: int) -> None:
         """Stop counting the growth of all entries up to this one, which may be of any kind."""
         self._growth.applied(applied_index)
+        if self._deferred:
+            self._queue_again(self._deferred)
+            self._deferred = []
 
     def confirm_reads(self, output: Output) -> None:
         """Record which queries have got their read index, and which have lost it."""
@@ -501,17 +508,25 @@ class ClientRequests:
         for read_id in output.reads_lost:
             self._reads_lost(read_id)
 
-    def answer_reads(self, machine: RequestMachine, applied_index: int) -> None:
+    def answer_reads(self, machine: RequestMachine, applied_index: int, now_us: int) -> None:
         """Answer the queries whose read index is applied."""
-        due = self.waiting.reads_due_at(applied_index)
-        for index, (request, query) in self._budget.take("answer reads", due):
+
+        def execute(query: bytes) -> bytes:
             [body] = machine.query_all([query])
-            self._budget.spend(machine.take_cost(), len(body))
-            self._outcomes.append(QueryAnswered(request, index, body))
+            self._budget.spend(machine.take_cost())
+            return body
+
+        due = self.waiting.reads_due_at(applied_index)
+        for index, (request, query) in self._budget.take("queue reads", due, 1):
+            self.due_reads.add(request, query, index, now_us)
+        for answer in self.due_reads.answers(execute, now_us):
+            self._outcomes.append(answer)
 
     def _reads_lost(self, read_id: int) -> None:
         self.give_up([request for request, _ in self.waiting.take_lost_reads(read_id)])
-        held = self.held.take_lost_reads(read_id)
+        self._give_up_held(self.held.take_lost_reads(read_id))
+
+    def _give_up_held(self, held: Sequence[WaitingCommand]) -> None:
         self._held_bytes -= sum([len(command) for _, command in held])
         self.give_up([request for request, _ in held], may_have_run=False)
 
@@ -560,34 +575,41 @@ class ClientRequests:
     def decide_held(self, machine: RequestMachine, applied_index: int) -> None:
         """Reject the commands that exceed the limit, and queue the others again.
 
-        Those wait until enough of the log is applied.
+        One that depends on entries in the log is queued only when a further entry is applied.
         """
         log = self._raft.state.log
         limit_bytes, name = self._limits.smallest(self._raft.state.cluster)
         due = self.held.reads_due_at(applied_index)
         in_log: list[bytes] = []
         for _, (request, command) in self._budget.take("decide held", due):
-            self._held_bytes -= len(command)
             if self._refuse_again(request, command):
+                self._held_bytes -= len(command)
                 continue
             in_log = in_log or [e.command for e in log.between(applied_index + 1, log.last_index)]
             growth_bytes = machine.growth_bytes(command)
             self._budget.spend(machine.take_cost() + len(in_log) // PIECE_COUNT, len(command))
             next_bytes = machine.size_bytes + growth_bytes
             if not self.is_active_leader():
-                self.reject_for_now(request, fixed_texts.ELECTION, self._raft.state.now_us)
-            elif growth_bytes <= 0 or next_bytes <= limit_bytes or command in in_log:
-                self._proposals.append((request, command))
-                self._proposed_bytes += len(command)
-                if growth_bytes <= 0 or next_bytes + self._growth.total_bytes <= limit_bytes:
-                    self.has_accepted_held = True
+                self._give_up_held([(request, command)])
+            elif growth_bytes <= 0 or next_bytes + self._growth.total_bytes <= limit_bytes:
+                self._queue_again([(request, command)])
+            elif next_bytes <= limit_bytes or command in in_log:
+                self._deferred.append((request, command))
             else:
+                self._held_bytes -= len(command)
                 reason = (
                     f"{fixed_texts.DATA_LIMIT} of {name} "
                     f"({shown_bytes(limit_bytes)}): delete keys, or set store.limit_bytes there"
                 )
                 self._outcomes.append(RequestRejected(request=request, reason=reason))
                 self._refused.add(command, reason, self._raft.state.now_us)
+
+    def _queue_again(self, held: Sequence[WaitingCommand]) -> None:
+        size_bytes = sum([len(command) for _, command in held])
+        self._held_bytes -= size_bytes
+        self._proposed_bytes += size_bytes
+        self._proposals += held
+        self.has_accepted_held = True
 
     def _refuse_again(self, request: object, command: bytes) -> bool:
         """Reject a command if it was refused when it arrived before, and return whether it was."""
@@ -617,8 +639,12 @@ class ClientRequests:
         *,
         is_command: bool = False,
         may_wait: bool = False,
+        is_urgent: bool = False,
     ) -> bool:
-        """Return True if the request is rejected for now, and add the outcome that says why."""
+        """Return True if the request is rejected for now, and add the outcome that says why.
+
+        One that `is_urgent` is not rejected because many others wait.
+        """
         configuration = self._raft.configuration
         if self.has_lost_memory:
             reason = fixed_texts.LOST_MEMORY
@@ -628,8 +654,8 @@ class ClientRequests:
                 now_us=now_us,
                 is_quorum_alive=configuration is None
                 or self._liveness.is_quorum_alive(configuration, now_us),
-                waiting_count=self._waiting_count(),
-                waiting_bytes=self._waiting_bytes(),
+                waiting_count=0 if is_urgent else self._waiting_count(),
+                waiting_bytes=0 if is_urgent else self._waiting_bytes(),
                 applied_index=applied_index,
                 may_wait=may_wait,
             )
@@ -673,6 +699,16 @@ class ClientRequests:
                 voter_count=len(configuration.voters()) if configuration else 0,
             )
         )
+
+    def reject_as_overloaded(self, request: object, now_us: int) -> None:
+        """Reject a request for now, because too many others wait."""
+        self.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+
+    def has_room_for_commands(self, count: int, size_bytes: int, now_us: int) -> bool:
+        """Return False if the commands here, and so many others, fill the `WriteWindow`."""
+        count += len(self.waiting.commands) + len(self._proposals) + self._held_count()
+        size_bytes += self._waiting_bytes()
+        return self._window.has_room(count, size_bytes, self.acknowledged_bytes, now_us)
 
     def is_active_leader(self) -> bool:
         """Return True if this node leads and has not told another node to take over."""
@@ -720,7 +756,11 @@ class ClientRequests:
         return [one for place, one in enumerate(requests) if place not in refusals]
 
     def _waiting_count(self) -> int:
-        return self.waiting.count() + self.held.count() + len(self._proposals) + len(self._queries)
+        queued_count = len(self._proposals) + len(self._queries) + self.due_reads.count
+        return self.waiting.count() + self._held_count() + queued_count
+
+    def _held_count(self) -> int:
+        return self.held.count() + len(self._deferred)
 
     def _waiting_bytes(self) -> int:
         return self.waiting.command_bytes + self._proposed_bytes + self._held_bytes

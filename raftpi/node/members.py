@@ -21,9 +21,10 @@ from raftpi.formats.fixed_texts import NOT_ANNOUNCED
 from raftpi.node import events
 from raftpi.node.events import NodeEvent
 from raftpi.node.interfaces import PeerMessage
-from raftpi.raft import health, membership
+from raftpi.raft import membership
 from raftpi.raft.bootstrap import HELLO_INTERVAL_US, Bootstrap
 from raftpi.raft.configuration import NO_CONFIGURATION, Configuration, Member, Timing, is_quorum
+from raftpi.raft.leadership_transfer import fit_peers
 from raftpi.raft.log import RaftLog
 from raftpi.raft.messages import (
     AppendEntries,
@@ -456,7 +457,7 @@ class LeaderPriority:
         return min(MAX_STABLE_US, stable_us << min(self._attempt_count, 16))
 
     def _best_candidate(self, raft: Raft, is_steady: Callable[[int], bool]) -> int:
-        """Return the best healthy, up-to-date voter with a higher priority than this node, or 0."""
+        """Return the best fit and up-to-date voter with a higher priority than this node, or 0."""
         state = raft.state
         configuration = state.configuration
         if (
@@ -471,18 +472,13 @@ class LeaderPriority:
         best_priority = self._priorities.get(own.node_id, 0) if own is not None else 0
         best = 0
         for member in configuration.members:
-            progress = state.leadership.progress.get(member.replica_id)
             priority = self._priorities.get(member.node_id, 0)
-            if (
-                member.voter
-                and progress is not None
-                and priority > best_priority
-                and progress.state is ProgressState.REPLICATE
-                and progress.disk_healthy
-                and health.counts(state, member.replica_id)
-                and state.now_us - progress.heard_us < state.timing.election_min_us
-                and state.log.last_index - progress.match_index <= MAX_LAG_COUNT
-                and is_steady(member.replica_id)
-            ):
+            if priority <= best_priority or member.replica_id not in fit_peers(state):
+                continue
+            progress = state.leadership.progress[member.replica_id]
+            # After a lost connection, replication begins again only with the next entry.
+            lag_limit_count = MAX_LAG_COUNT if progress.state is ProgressState.REPLICATE else 0
+            is_current = state.log.last_index - progress.match_index <= lag_limit_count
+            if is_current and is_steady(member.replica_id):
                 best, best_priority = member.replica_id, priority
         return best

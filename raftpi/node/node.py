@@ -6,6 +6,7 @@ this class. That is one turn, and `budget.py` limits its work.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import chain, takewhile
 
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
@@ -41,6 +42,7 @@ from raftpi.node.members import (
     ReplicaLocations,
     leader_priority,
 )
+from raftpi.node.replay import Replay
 from raftpi.node.silence import SilentMembers
 from raftpi.node.snapshots import InstalledSnapshot, NodeSnapshots, SnapshotMaker
 from raftpi.node.state_machine import NodeMachine
@@ -60,7 +62,15 @@ from raftpi.raft.events import (
     Writing,
 )
 from raftpi.raft.log import EntryKind, LogEntry, SnapshotMeta, size_bytes
-from raftpi.raft.messages import Heartbeat, Hello, LinkProbe, MemberReport, NodeMessage
+from raftpi.raft.messages import (
+    Heartbeat,
+    HeartbeatResponse,
+    Hello,
+    LinkProbe,
+    MemberReport,
+    Message,
+    NodeMessage,
+)
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Batch, HardState, Role, RoleChange
 from raftpi.raft.state import Limits, Random
@@ -94,6 +104,7 @@ class Node:
         data_limit_bytes: int = 0,
         feature_level: int = FIRST_LEVEL,
         sends_probes: bool = True,
+        turn_cost: int = 0,
     ) -> None:
         """Continue from the recovered state.
 
@@ -106,6 +117,7 @@ class Node:
         `data_limit_bytes` is how much data fits into the memory of this node, or 0 for no limit.
         `feature_level` is the highest level that this node knows and announces, see
         `feature_level.py`. `sends_probes`: see `leader_probe.py` and `LinkMonitor`.
+        `turn_cost`: see `Budget`.
         """
         self.replica_id, self.node_id = replica_id, node_id
         self.machine, self.bootstrap = machine, bootstrap
@@ -123,16 +135,16 @@ class Node:
             snapshot=snapshot,
         )
         self._driver = driver = Driver(self.raft)
-        self.budget = budget = Budget()
+        self.budget = budget = Budget(turn_cost)
         self.liveness = PeerLiveness(replica_id, self.raft.state.limits.timing)
         self.silence = SilentMembers(self.raft, self.liveness, now_us)
-        self.lag = ReplicationLag()
-        self.catch_up = CatchUp()
+        self.lag, self.catch_up = ReplicationLag(), CatchUp()
+        self._replay = Replay(self.raft.state.log)
         # The commit index in the first heartbeat. A state before it may be of any age.
         self._first_commit_index: int | None = None
         self.probe = LeaderProbe(self.raft.state, sends=sends_probes)
         self.applied_index = snapshot.index if snapshot is not None else 0
-        self.is_stopping = self._has_caught_up = False
+        self.is_stopping = self._has_caught_up = self._is_unfit = False
         self.refused_counts: dict[str, int] = {}
         self._applied_configuration = (
             (snapshot.configuration_index, snapshot.configuration) if snapshot is not None else None
@@ -306,13 +318,21 @@ class Node:
     def ask(self, asked: Sequence[tuple[object, bytes]], now_us: int) -> None:
         """Queue linearizable queries, or reject them. `answer` returns the outcomes."""
         for request, query in self._requests.ask(asked, self.machine, self.applied_index, now_us):
-            # Only the leader knows how much time a lease has left.
-            if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
-                self._leases.describe(request, query)
+            self.describe_lease(request, query, now_us)
+
+    def describe_lease(self, request: object, query: bytes, now_us: int) -> None:
+        """Answer a valid query about a lease, which a renewal may need. Only the leader can."""
+        applied_index = self.applied_index
+        if not self._requests.reject_if_unavailable(request, applied_index, now_us, is_urgent=True):
+            self._leases.describe(request, query)
 
     def reject_as_overloaded(self, request: object, now_us: int) -> None:
         """Reject a request for now, because too many others wait."""
-        self._requests.reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+        self._requests.reject_as_overloaded(request, now_us)
+
+    def has_room_for_commands(self, count: int, size_bytes: int, now_us: int) -> bool:
+        """Return False if further commands should wait. So many are about to be submitted."""
+        return self._requests.has_room_for_commands(count, size_bytes, now_us)
 
     def lease_names(self, lease: int) -> Iterator[bytes] | None:
         """Return the names of all keys and locks of a lease, or None if no client can use it.
@@ -361,7 +381,8 @@ class Node:
 
     def renew(self, request: object, lease: int, now_us: int) -> None:
         """Renew a lease, or reject the request if the lease has ended. Only the leader can."""
-        if not self._requests.reject_if_unavailable(request, self.applied_index, now_us):
+        applied_index = self.applied_index
+        if not self._requests.reject_if_unavailable(request, applied_index, now_us, is_urgent=True):
             self._leases.renew(request, lease, now_us)
 
     def end_lock_pause(self, request: object, now_us: int) -> None:
@@ -413,7 +434,7 @@ class Node:
             if preferred:
                 driver.step(TransferLeadership(preferred), now_us)
         self._requests.propose(
-            self.machine, self.applied_index, now_us, is_log_full=self._snapshots.is_log_too_long()
+            self.machine, self.applied_index, now_us, is_log_full=self.is_log_too_long()
         )
         if now_us >= self.levels.due_us:
             self.levels.advance(self.machine, self.applied_index, now_us)
@@ -436,7 +457,7 @@ class Node:
             for change in output.role_changes:
                 self._on_role_change(change, now_us)
             self._introduction.follow(log.configuration, now_us)
-            self._outbox.put(output.messages)
+            self._outbox.put(_as_unfit(output.messages) if self._is_unfit else output.messages)
             self._unprocessed.append(output)
         if now_us >= self.silence.due_us:
             self._events += self.silence.check(now_us)
@@ -462,8 +483,9 @@ class Node:
                 self.watches.confirm_reads(output)
                 self._take_chunks(output, now_us)
             self._unprocessed.clear()
-        if self._requests.waiting.confirmed_reads or self._requests.waiting.due_reads:
-            self._requests.answer_reads(self.machine, self.applied_index)
+        waiting = self._requests.waiting
+        if waiting.confirmed_reads or waiting.due_reads or self._requests.due_reads.count:
+            self._requests.answer_reads(self.machine, self.applied_index, now_us)
         if self._requests.held.confirmed_reads or self._requests.held.due_reads:
             self._requests.decide_held(self.machine, self.applied_index)
         if self._leases.renewals.is_waiting:
@@ -520,6 +542,14 @@ class Node:
         """Return the size of the commands applied since the start; see `ClientRequests`."""
         return self._requests.acknowledged_bytes
 
+    def is_log_too_long(self) -> bool:
+        """Return True if no entries may be added until a snapshot is complete, to save memory."""
+        return self._snapshots.is_log_too_long()
+
+    def is_ready_to_lead(self) -> bool:
+        """Return False if writes would have to wait for a replay or a snapshot of this node."""
+        return not (self._replay.is_under_way(self.applied_index) or self.is_log_too_long())
+
     def leader_node_id(self) -> int:
         """Return the id of the leader's node, or 0 if no leader is known."""
         return self._requests.leader_node_id()
@@ -557,6 +587,7 @@ class Node:
         state, applied = self.raft.state, self.applied_index
         if heartbeat.term != state.current_term:
             return
+        self._is_unfit = not self.is_ready_to_lead()
         if self._first_commit_index is None:
             self._first_commit_index = heartbeat.leader_commit_index
         self.lag.commit_index_received(heartbeat.leader_commit_index, applied, now_us)
@@ -694,8 +725,9 @@ class Node:
             except Exception as error:
                 raise EntryFailed(entries[0].index, entries[-1].index) from error
             self.applied_index = entries[-1].index
-            self._snapshots.applied(entries)
-            self.budget.spend(len(entries) + self.machine.take_cost(), size_bytes(entries))
+            cost = self.machine.take_cost()
+            self._snapshots.applied(entries, cost)
+            self.budget.spend(len(entries) + cost, size_bytes(entries))
         self._requests.release_growth(self.applied_index)
         if self.machine.level >= COORDINATION_LEVEL:
             self._leases.commands_applied(self.machine, now_us)
@@ -756,6 +788,14 @@ class Node:
         member = snapshot.configuration.member(installed.leader_id)
         name = member.name if member is not None else ""
         self._events.append(events.snapshot_installed(snapshot.index, name))
+
+
+def _as_unfit(messages: Sequence[Message]) -> list[Message]:
+    """Return the messages, so that they keep a leader of any release from handing over."""
+    return [
+        replace(one, disk_healthy=False) if isinstance(one, HeartbeatResponse) else one
+        for one in messages
+    ]
 
 
 def _names_member(entry: LogEntry, replica_id: int) -> bool:

@@ -117,6 +117,10 @@ class RightsGuard:
         else:
             self._node.renew(request, lease, now_us)
 
+    def has_room_for_commands(self, now_us: int) -> bool:
+        """Return `Node.has_room_for_commands`, with those that wait here for their lease."""
+        return self._node.has_room_for_commands(self._reading_count, self._reading_bytes, now_us)
+
     def outcomes_for_clients(self, outcomes: Sequence[RequestOutcome]) -> list[RequestOutcome]:
         """Return the outcomes of the node without its own reads, and those that it has added."""
         found, self._outcomes = self._outcomes, []
@@ -170,7 +174,7 @@ class RightsGuard:
         self._reading_count += 1
         self._reading_bytes += len(use.command or b"")
         self.is_waiting = True
-        self._node.ask([(use, pack_lease_query(DescribeLease(lease=use.lease)))], now_us)
+        self._node.describe_lease(use, pack_lease_query(DescribeLease(lease=use.lease)), now_us)
 
     def _end_reading(self, use: _LeaseUse) -> None:
         self._reading_count -= 1

@@ -164,8 +164,8 @@ def why_writes_would_stop(
     return (
         f"writes would stop. {needed_count} of the {len(voters)} voters after this change must "
         f"work, but {' and '.join(failed)} {'does' if len(failed) == 1 else 'do'} not answer or "
-        "cannot store data. Repair or remove what has failed first; see `raftpi status`. --force "
-        "(in Python: force=True) makes the change anyway"
+        "cannot store data. Repair or remove what has failed first, or wait for a board that has "
+        "just started; see `raftpi status`. --force (in Python: force=True) makes the change anyway"
     )
 
 

@@ -47,6 +47,8 @@ RECORD_BYTES = 8
 # the usual number of entries.
 STATE_DIVISOR = 2
 LARGE_STATE_FACTOR = 25
+# So much work counts as one entry. A lock or a key with a time to live costs less than twice that.
+ENTRY_COST = 8
 # A snapshot that would interrupt a follower which is receiving the last one is put off until the
 # log exceeds its limits by this factor.
 OVERDUE_FACTOR = 4
@@ -396,10 +398,13 @@ class NodeSnapshots:
         jobs, self._jobs = self._jobs, []
         return tuple(jobs)
 
-    def applied(self, entries: Sequence[LogEntry]) -> None:
-        """Count committed entries that were applied."""
+    def applied(self, entries: Sequence[LogEntry], cost: int) -> None:
+        """Count committed entries that were applied with this cost (see `budget.py`).
+
+        A restart repeats their work, so a large transaction counts as many entries.
+        """
         self.may_be_due = True
-        self._maker.applied(len(entries), size_bytes(entries))
+        self._maker.applied(max(len(entries), cost // ENTRY_COST), size_bytes(entries))
 
     def add_unused_log_bytes(self, unused_bytes: int) -> None:
         """Count unused space in the log's files; see `Node.add_unused_log_bytes`."""

@@ -26,6 +26,7 @@ from raftpi.formats import fixed_texts
 from raftpi.node.budget import MESSAGE_COST, PIECE_COUNT, Budget
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.node.interfaces import QueryAnswered, RequestOutcome, StreamAnswered
+from raftpi.node.overload import REJECTION_COST, WAIT_LIMIT_US
 from raftpi.node.rounds import ConfirmedRounds
 from raftpi.node.state_machine import WatchMachine
 from raftpi.raft.driver import Driver, Output
@@ -128,7 +129,8 @@ class Watches:
         self._reject_for_now = reject_for_now
         # (request, read, until when it may wait)
         self._reads: list[tuple[object, StateRead, int]] = []
-        self._reads_to_check: deque[tuple[object, StateRead, int]] = deque()
+        # The same, each with the time since which it has waited for the budget.
+        self._reads_to_check: deque[tuple[tuple[object, StateRead, int], int]] = deque()
         self._reads_due_us = NEVER_US
         self._last_number = 0
         # Up to these numbers, watches wait no longer, and are returned (see `return_all`).
@@ -367,10 +369,20 @@ class Watches:
     def _answer_reads(self, machine: WatchMachine, applied_index: int, now_us: int) -> None:
         """Answer the reads whose revision is applied, as many as the budget allows."""
         if now_us >= self._reads_due_us:
-            self._reads_to_check.extend(self._reads)
+            checks = self._reads_to_check
+            for waiting in self._reads:
+                # A client that misses a later page begins again, so those go first.
+                _, read, _ = waiting
+                (checks.appendleft if read.after_name else checks.append)((waiting, now_us))
             self._reads, self._reads_due_us = [], NEVER_US
-        for request, read, until_us in self._budget.take("read state", self._reads_to_check, 1):
-            if 0 < applied_index >= read.revision:
+        for waiting, since_us in self._budget.take("read state", self._reads_to_check, 1):
+            request, read, until_us = waiting
+            # A backup or a stale `get` would fail, where a watch asks another node.
+            may_reject = not (read.after_name or read.lasting or read.exact)
+            if may_reject and now_us - since_us >= WAIT_LIMIT_US:
+                self._budget.spend(REJECTION_COST)
+                self._reject_for_now(request, fixed_texts.OVERLOADED, now_us)
+            elif 0 < applied_index >= read.revision:
                 page = machine.state_page(read)
                 body = pack_watched(page)
                 self._budget.spend(MESSAGE_COST + machine.take_cost(), len(body))
@@ -379,7 +391,7 @@ class Watches:
                 self._budget.spend(MESSAGE_COST)
                 self._reject_for_now(request, fixed_texts.NOT_LEADER, now_us)
             else:
-                self._reads.append((request, read, until_us))
+                self._reads.append(waiting)
                 self._reads_due_us = min(self._reads_due_us, until_us)
 
     def _packed(self, watched: Watched) -> Answer:

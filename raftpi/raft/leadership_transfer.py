@@ -25,10 +25,9 @@ def begin(state: ReplicaState, target: int) -> str:
             return "no other healthy voter has answered recently"
     if target == state.replica_id:
         return ""
-    if target not in state.cluster.voters():
-        return "the target is not a voter"
-    if not health.counts(state, target):
-        return "the target does not vote yet, because its log was damaged"
+    problem = _why_unfit(state, target)
+    if problem:
+        return problem
     if state.leadership.transfer_target not in (0, target):
         return "another transfer is under way"
     state.leadership.transfer_target = target
@@ -49,16 +48,33 @@ def is_under_way(state: ReplicaState) -> bool:
     return roles.expected_leader(state) != state.leader_id
 
 
+def fit_peers(state: ReplicaState) -> list[int]:
+    """Return the followers that are fit to lead, and have answered recently."""
+    return [
+        peer
+        for peer in state.peers()
+        if state.now_us - state.leadership.progress[peer].heard_us < state.timing.election_min_us
+        and not _why_unfit(state, peer)
+    ]
+
+
+def _why_unfit(state: ReplicaState, peer: int) -> str:
+    if peer not in state.cluster.voters():
+        return "the target is not a voter"
+    if not health.counts(state, peer):
+        return "the target does not vote yet, because its log was damaged"
+    if not state.leadership.progress[peer].disk_healthy:
+        return "the target still applies its log, or its disk is slow or full"
+    return ""
+
+
 def best_target(state: ReplicaState) -> int:
-    """Return the healthy voter with the most up-to-date log that was active recently, or 0."""
+    """Return the one of `fit_peers` with the most up-to-date log, or 0."""
     best, best_match = 0, -1
-    for peer in state.peers():
-        progress = state.leadership.progress[peer]
-        lately = state.now_us - progress.heard_us < state.timing.election_min_us
-        is_voter = peer in state.cluster.voters()
-        is_well = progress.disk_healthy and health.counts(state, peer)
-        if lately and is_voter and is_well and progress.match_index > best_match:
-            best, best_match = peer, progress.match_index
+    for peer in fit_peers(state):
+        match_index = state.leadership.progress[peer].match_index
+        if match_index > best_match:
+            best, best_match = peer, match_index
     return best
 
 
@@ -96,14 +112,5 @@ def transfer_from_bad_disk(state: ReplicaState) -> None:
     """
     if state.leadership.transfer_target != 0 or not health.should_stop_leading(state):
         return
-    healthy: list[int] = []
-    for peer in state.peers():
-        progress = state.leadership.progress[peer]
-        if (
-            progress.disk_healthy
-            and health.counts(state, peer)
-            and state.now_us - progress.heard_us < state.timing.election_min_us
-        ):
-            healthy.append(peer)
-    if is_quorum(state.cluster, healthy):
+    if is_quorum(state.cluster, fit_peers(state)):
         begin(state, 0)

@@ -135,8 +135,8 @@ class HeartbeatResponse:
     """The answer to Heartbeat, with the same `round`: the sender follows this leader.
 
     Check-quorum, ReadIndex and the leader lease rely on it. `disk_healthy` says that the sender's
-    disk has enough free space and no slow write. `doubt_id` is the same as in
-    AppendEntriesResponse.
+    disk has enough free space and no slow write. A node also clears it while it could not serve as
+    a leader (`Node.is_ready_to_lead`). `doubt_id` is the same as in AppendEntriesResponse.
     """
 
     sender: int

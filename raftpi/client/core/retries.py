@@ -50,6 +50,7 @@ from raftpi.errors import (
     Unavailable,
     UsageError,
 )
+from raftpi.formats.fixed_texts import DISK_FULL, HANDING_OVER, OVERLOADED
 from raftpi.frozen import frozen_dataclass
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
@@ -314,6 +315,8 @@ AVOID_MAX_US = 200_000
 REDIRECT_LIMIT = 3
 # While a cluster has one member, calls ask it this often whether there are more.
 MEMBERS_PERIOD_US = 500_000
+# Why a node may reject a call although it leads.
+LEADER_REASONS = (OVERLOADED, DISK_FULL, HANDING_OVER)
 
 
 @frozen_dataclass(kw_only=True)
@@ -641,7 +644,9 @@ class RetryingCall:
         if not reply.leader and (before is None or before.leader):
             text = "trying again: %s knows no leader (%d/%d alive)"
             debug("retries", text, endpoint, reply.alive_count, reply.voter_count)
-        self._last_replies[endpoint] = last_reply_of(reply)
+        leads = reply.leader == reply.node_id
+        if not (leads and before and before.reason.startswith(LEADER_REASONS)):
+            self._last_replies[endpoint] = last_reply_of(reply)
         if self._call.needs_commit_index and reply.commit_index:
             self._call.begin_session(reply.commit_index)
         if reply.leader and self._set_leader(reply.leader, now_us):

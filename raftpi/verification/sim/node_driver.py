@@ -72,7 +72,7 @@ class SimulationContext:
     `feature_level` is the highest level that the nodes know. `data_limit_bytes`: see `Node`.
     `history_count`: see `KeyValueMachine`. `sends_probes`: see `Node`. It is off by default,
     because each further message changes the run of a seed, and of a link to the playground. If
-    there are `own_timings`, a board draws one of them at each start.
+    there are `own_timings`, a board draws one of them at each start. `turn_cost`: see `Budget`.
     """
 
     scheduler: EventScheduler
@@ -96,6 +96,7 @@ class SimulationContext:
     history_count: int | None
     sends_probes: bool = False
     own_timings: tuple[Timing, ...] = ()
+    turn_cost: int = 0
 
 
 class AcceptedConnection(ReplySocket, Protocol):
@@ -161,6 +162,7 @@ def make_node(
         data_limit_bytes=context.data_limit_bytes,
         feature_level=context.feature_level,
         sends_probes=context.sends_probes,
+        turn_cost=context.turn_cost,
     )
 
 
@@ -508,6 +510,8 @@ class SimulatedNode:
         since_us = disk_queue.writing_since_us
         now_us = self.local_us()
         node.writing_since(None if since_us is None else self.clock.local_us(since_us), now_us)
+        if self._handler is not None:
+            self._handler.resume(now_us)
         effects = node.advance(now_us)
         if node.replaced_by:
             self._stop_process(f"stops: cluster {node.replaced_by:016x} has replaced its own")
@@ -517,10 +521,13 @@ class SimulatedNode:
         self._send_and_write(node, disk_queue, effects)
         self._handle_results(node, disk_queue, node.answer(now_us))
         self._trace_state()
-        if node.has_more:
+        if self._has_more(node):
             self._wake_at(self._context.scheduler.now_us)
         else:
             self._schedule_wake(node)
+
+    def _has_more(self, node: Node) -> bool:
+        return node.has_more or bool(self._handler and self._handler.has_more(self.local_us()))
 
     def _send_and_write(self, node: Node, disk_queue: DiskQueue, effects: NodeOutput) -> None:
         """Send the messages, then write the batches, in the same order as the daemon."""
@@ -613,7 +620,7 @@ class SimulatedNode:
         if node is None or self.is_suspended or self._next_turn:
             return  # the timers run after the inputs that wait
         deadline_us = node.next_deadline_us()
-        if not node.has_more and deadline_us is not None and deadline_us > self.local_us():
+        if not self._has_more(node) and deadline_us is not None and deadline_us > self.local_us():
             self._schedule_wake(node)
         else:
             self._trace_input("a timer expires")

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from raftpi.errors import UsageError
 from raftpi.kv.history import HISTORY_COUNT
 from raftpi.kv.validation import MachineSettings
+from raftpi.node.budget import TURN_COST
 from raftpi.raft.configuration import PROFILES, Timing, profile_name
 from raftpi.raft.state import Limits
 from raftpi.verification.sim.client import Workload
@@ -103,7 +104,7 @@ class SimulationPlan:
     planned for rare states. `disabled` are the kinds of faults that the user has excluded. With
     `coordination`, the clients use watches, leases, locks and transactions. `data_limit_bytes` and
     `history_count`: see `SimulationContext`. With `recovery_count`, an operator replaces the
-    cluster so many times, from a backup or from a data directory.
+    cluster so many times, from a backup or from a data directory. `turn_cost`: see `Budget`.
     """
 
     seed: int
@@ -132,6 +133,7 @@ class SimulationPlan:
     history_count: int | None = None
     recovery_count: int = 0
     progress: ProgressPlan | None = None
+    turn_cost: int = TURN_COST
 
     @property
     def time_scale(self) -> float:
@@ -199,6 +201,8 @@ class SimulationPlan:
             f"befalls it: {', '.join(often) or 'nothing'}",
             f"then {self.combination_count} faults are planned for rare moments",
         ]
+        if self.turn_cost != TURN_COST:
+            lines.append(f"a turn has a budget of {self.turn_cost} instead of {TURN_COST}")
         if self.coordination is not None:
             lines.append(self.coordination.line())
             lines.append(
@@ -243,6 +247,7 @@ def draw(seed: int, profile: str = "") -> SimulationPlan:
         priorities=_priorities(rng, boards),
         snapshot_entry_count=rng.pick((10, 40, 200, 100_000)),
         combination_count=SeededRandom(f"plan {seed} {COMBINATION}").between(0, 6),
+        turn_cost=SeededRandom(f"plan {seed} budget").pick((TURN_COST, TURN_COST, 10, 1)),
     )
 
 

@@ -1,7 +1,8 @@
 """The part of a run that checks progress on narrow links and slow nodes.
 
 It begins with a healthy cluster. First a follower misses many writes, and must catch up while
-clients never pause. Then a follower that serves a watch loses some of its messages.
+clients never pause. Then the leader restarts and misses one write. At last a follower that serves a
+watch loses some of its messages.
 """
 
 from collections.abc import Callable, Sequence
@@ -26,6 +27,8 @@ MISSED_VALUE_BYTES = 32_000
 STEP_TIMEOUTS = 10
 WATCH_TIMEOUTS = 3
 WATCHED_KEY = b"watched"
+# What probes may carry in vain.
+PROBE_BYTES = 4096
 
 
 class ProgressRun:
@@ -47,18 +50,17 @@ class ProgressRun:
         for board in cluster.boards.values():
             board.turn_us = self._rng.pick((0, plan.progress.turn_us, plan.progress.turn_us))
         self._links = plan.progress.links
-        self._applied_before_crash = 0
 
     def run(self) -> None:
-        """Run both checks. Raises Violation."""
+        """Run all checks. Raises Violation."""
         self._cluster.network.protect(())
         self._check_catching_up(self._miss_writes())
+        self._check_restart()
         self._check_watch()
 
     def _miss_writes(self) -> int:
         """Let a follower miss writes, make the links narrow, and return that follower."""
         cluster, rng, late = self._cluster, self._rng, self._pick_follower()
-        self._applied_before_crash = cluster.node(late).applied_index
         cluster.crash(late, hint=rng.happens(0.5), tearing=self._plan.tearing)
         keys = [b"missed%d" % number for number in range(rng.between(*MISSED_COUNT))]
         self._put(keys, bytes(MISSED_VALUE_BYTES))
@@ -74,9 +76,7 @@ class ProgressRun:
 
     def _check_catching_up(self, late: int) -> None:
         cluster = self._cluster
-        sent: list[tuple[int, int, NodeMessage]] = []
-        cluster.network.sent = sent
-        held_index = min(self._applied_before_crash, cluster.node(late).raft.state.log.last_index)
+        held_index = self._begin_to_count(late)
         workload = replace(self._plan.workload, think_us=0, back_off_us=0, loss=0.0)
         clients = [
             VirtualClient(cluster, number, workload, self._history, self._rng.stream(str(number)))
@@ -87,7 +87,34 @@ class ProgressRun:
         self._expect_applied(late, "what was written meanwhile")
         for client in clients:
             client.give_up()
-        cluster.network.sent = None
+        self._check_bytes(late, held_index)
+
+    def _check_restart(self) -> None:
+        cluster = self._cluster
+        self._expect("there is a leader", lambda: cluster.leader() != 0)
+        former = cluster.leader()
+        cluster.crash(former, hint=self._rng.happens(0.5), tearing=self._plan.tearing)
+        self._put([b"missed"], b"one")
+        for node in cluster.live():  # their connections time out
+            cluster.boards[node.node_id].lose_peer(former)
+        cluster.start(former)
+        held_index = self._begin_to_count(former)
+        self._expect_applied(former, "the write that it has missed")
+        self._check_bytes(former, held_index)
+
+    def _begin_to_count(self, late: int) -> int:
+        """Keep all messages from now on. Return up to which entry this node needs none."""
+        self._cluster.network.sent = []
+        log = self._cluster.node(late).raft.state.log
+        committed = max(self._cluster.live(), key=lambda node: node.applied_index).raft.state.log
+        index = log.last_index
+        while index > committed.snapshot_index and not committed.matches(index, log.term_at(index)):
+            index -= 1
+        return index
+
+    def _check_bytes(self, late: int, held_index: int) -> None:
+        cluster = self._cluster
+        sent, cluster.network.sent = cluster.network.sent or [], None
         messages = [message for _, target, message in sent if target == late]
         logs = [node.raft.state.log for node in cluster.live() if node.node_id != late]
         is_compacted = any(log.first_index > held_index + 1 for log in logs)
@@ -95,7 +122,7 @@ class ProgressRun:
         needed_bytes = needed_bytes_of(messages, held_index, needs_snapshot=is_compacted)
         text = f"pi{late} was sent {sent_bytes} bytes to catch up, and needed {needed_bytes}"
         self._trace(text)
-        if sent_bytes > 2 * needed_bytes:
+        if sent_bytes > 2 * needed_bytes + PROBE_BYTES:
             raise Violation("liveness", text)
 
     def _expect_applied(self, node_id: int, what: str) -> None:

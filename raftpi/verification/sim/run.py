@@ -134,6 +134,7 @@ class SimulationRun:
             data_limit_bytes=plan.data_limit_bytes,
             history_count=plan.history_count,
         )
+        self.cluster.context.turn_cost = plan.turn_cost
         self.began_us = self.cluster.now_us
         self.cluster.scheduler.max_event_count = EVENT_LIMIT_COUNT
         self._rng = SeededRandom(f"run {plan.seed}")

@@ -15,8 +15,11 @@ from raftpi.kv import first_state
 from raftpi.kv.history import History
 from raftpi.kv.leases import LeaseTable
 from raftpi.kv.state_machine import KeyValueMachine
+from raftpi.node.client_requests import ClientRequests
 from raftpi.node.feature_level import FeatureLevels
 from raftpi.node.leases import LeaseTimers
+from raftpi.node.node import Node
+from raftpi.node.overload import ReadQueue
 from raftpi.node.watches import Watches
 from raftpi.recovery import new_cluster, restore
 from tests.correctness.mutants.mutant import CATALOGUE, COORDINATION, RECOVERY, Mutant
@@ -259,4 +262,31 @@ mistake(
     "if directory.has_prepared_cluster:",
     "if False:",
     kind="D",
+)
+
+# --- overload and restarts ----------------------------------------------------------------------
+
+mistake(
+    "late_reads_executed",
+    "a read is executed however long it has waited",
+    ReadQueue.answers,
+    "now_us - last_due_us < WAIT_LIMIT_US",
+    "True",
+    kind="V",
+)
+mistake(
+    "held_writes_circle",
+    "a held write is checked again and again while nothing is committed",
+    ClientRequests.decide_held,
+    "self._deferred.append((request, command))",
+    "self._queue_again([(request, command)])",
+    kind="V",
+)
+mistake(
+    "replaying_node_leads",
+    "the leadership is handed to a node that still replays its log",
+    Node.is_ready_to_lead,
+    "self._replay.is_under_way(self.applied_index)",
+    "False",
+    kind="V",
 )

@@ -19,6 +19,8 @@ COORDINATION_SEED_COUNT = 100
 TESTS = (
     "tests/unit/raft",
     "tests/unit/node",
+    "tests/unit/daemon/test_overload.py",
+    "tests/unit/daemon/test_restart.py",
     "tests/correctness/claims",
     "tests/correctness/scenarios",
     "tests/unit/storage",

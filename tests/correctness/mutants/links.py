@@ -19,3 +19,9 @@ def unheard_follower_keeps_watches() -> None:
     Node._is_behind.__code__ = changed_code(
         Node._is_behind, "behind_us(self.applied_index", "behind_us(state.log.last_index"
     )
+
+
+@mutant(PROGRESS, "a follower that has not answered this leader yet is sent the whole log again")
+def whole_log_sent_again() -> None:
+    function = replication.on_unreachable
+    function.__code__ = changed_code(function, "progress.match_index > 0", "True")

@@ -6,11 +6,13 @@ from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.store import ANSWER_BYTES
 from raftpi.node import NotLeader
 from raftpi.node.client_requests import WAITING_LIMIT_BYTES, WAITING_LIMIT_COUNT
+from raftpi.node.overload import WAIT_LIMIT_US
 from raftpi.verification.sim.cluster import VirtualCluster
 from tests.unit.node.test_node import put
 
 TABLE = {
-    "waiting requests": f"{WAITING_LIMIT_COUNT:,} or {WAITING_LIMIT_BYTES >> 20} MiB in the leader",
+    "waiting requests": f"wait {WAIT_LIMIT_US / 1e6} s; "
+    f"{WAITING_LIMIT_COUNT:,} or {WAITING_LIMIT_BYTES >> 20} MiB",
     "one list request": f"{PAGE_COUNT:,} entries or {ANSWER_BYTES >> 20} MiB",
 }
 

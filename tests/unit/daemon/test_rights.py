@@ -142,8 +142,8 @@ class Leader(Front):
             outcomes, self.board.outcomes = self.board.outcomes, []
             if replies := self.handler.take_replies(outcomes):
                 return [cp.unpack_reply(frame) for _, frame in replies[self.socket]]
-            if self.handler.guard.has_more:
-                self.handler.guard.resume(self.cluster.now_us)
+            if self.handler.has_more(self.cluster.now_us):
+                self.handler.resume(self.cluster.now_us)
                 self.cluster.advance(self.board)
             else:
                 assert self.cluster.run_until(lambda: bool(self.board.outcomes))
@@ -288,6 +288,7 @@ def test_what_waits_for_the_check_of_a_lease_is_limited(
     for _ in range(2):  # the second time shows that all places are free again
         frames = [(b"", leader.frame(put), KEYS["write"]) for _ in range(3)]
         leader.handler.receive(leader.socket, frames, leader.cluster.now_us)
+        leader.handler.resume(leader.cluster.now_us)
         leader.cluster.advance(leader.board)
         replies: list[cp.Reply] = []
         while len(replies) < len(frames):

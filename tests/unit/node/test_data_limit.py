@@ -4,7 +4,13 @@ import pytest
 
 from raftpi.command import Delete, Put, Stamp, Written, pack_command, unpack_result
 from raftpi.coordination import Transaction, pack_extended
-from raftpi.node import CommandCommitted, RequestRejected, client_requests
+from raftpi.node import (
+    CommandCommitted,
+    NotLeader,
+    OutcomeUnknown,
+    RequestRejected,
+    client_requests,
+)
 from raftpi.node.data_limit import REPORT_INTERVAL_US, MemberLimits
 from raftpi.node.status import status_of
 from raftpi.raft.messages import MemberReport
@@ -282,3 +288,29 @@ def test_a_command_that_waited_for_the_election_is_not_refused_as_in_an_earlier_
     cluster.boards[first].outcomes.clear()
     cluster.submit(first, command)
     assert is_written(outcome(cluster, first))
+
+
+@pytest.mark.parametrize("lease_reads", [False, True])
+@pytest.mark.parametrize("loses_leadership", [False, True])
+def test_a_held_command_waits_for_a_stalled_commit_without_work(lease_reads, loses_leadership):
+    cluster = VirtualCluster(3, seed=16, lease_reads=lease_reads)
+    leader = cluster.elect()
+    set_limit(cluster, leader, 3 * VALUE_BYTES // 2)
+    cluster.run_for_us(SETTLE_US)
+    cluster.network.blocked_bulk |= {(leader, one) for one in followers(cluster, leader)}
+    writer, board = Writer(cluster), cluster.boards[leader]
+    for key in (b"a", b"b"):
+        cluster.submit(leader, writer.command(Put(key=key, value=b"v" * VALUE_BYTES)))
+    before = cluster.scheduler.event_count
+    cluster.run_for_us(50_000)
+    assert cluster.scheduler.event_count - before < 50
+    assert board.outcomes == []
+    if loses_leadership:
+        cluster.isolate(leader)
+    else:
+        cluster.heal()
+    cluster.run_for_us(2 * SETTLE_US)
+    answered = (
+        (OutcomeUnknown, NotLeader) if loses_leadership else (CommandCommitted, RequestRejected)
+    )
+    assert tuple(map(type, board.outcomes)) == answered

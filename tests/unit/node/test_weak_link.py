@@ -160,3 +160,30 @@ def test_reads_do_not_delay_the_hand_over(seed):
         if wifi.new_terms_in(0.2):
             return
     pytest.fail("pi1 still leads after 22 s")
+
+
+def test_a_link_that_stays_late_is_given_up_within_twelve_seconds():
+    wifi = Wifi()
+    wifi.delay_us[1] = 200_000
+    assert (wifi.new_terms_in(9), wifi.new_terms_in(3)) == (0, 1)
+
+
+@pytest.mark.parametrize(("scan_s", "pause_s"), [(4, 3), (4, 6), (2, 8)])
+def test_scans_with_pauses_between_them_cause_no_probe(scan_s, pause_s):
+    wifi = Wifi()
+    for _ in range(4):
+        wifi.delay_us[1] = 400_000
+        assert wifi.new_terms_in(scan_s) == 0
+        wifi.delay_us[1] = 0
+        assert wifi.new_terms_in(pause_s) == 0
+    assert wifi.probe_count() == 0
+
+
+def test_probes_without_a_hand_over_do_not_keep_a_preferred_node_from_leading():
+    wifi = Wifi(priorities={1: 10, 2: 0, 3: 0})
+    wifi.delay_us[1] = 200_000
+    assert wifi.new_terms_in(7) == 0
+    wifi.delay_us[1] = 0
+    assert wifi.new_terms_in(20) == 0 < wifi.probe_count()
+    wifi.cluster.node(1).transfer("asked", 2, wifi.cluster.now_us)
+    assert (wifi.new_terms_in(60), wifi.cluster.leader()) == (2, 1)

@@ -13,6 +13,7 @@ import pytest
 
 from raftpi.command import Item
 from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
+from raftpi.formats.json_entries import entry_document
 from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
 
 HEADER = BackupHeader(
@@ -419,3 +420,10 @@ def test_nothing_is_skipped_without_damage_and_nothing_left_is_refused() -> None
     assert (found.damage, list(found.items())) == ([], ITEMS)
     with pytest.raises(Refused, match="No key can be read"):
         salvaged(bytes(5000))
+
+
+@pytest.mark.parametrize("text", [bytes(range(128)), b'a "b" \\ /', b"", "é".encode(), b"\xff"])
+def test_the_line_of_a_key_is_that_of_the_json_encoder(text: bytes) -> None:
+    item = Item(key=b"k" + text, value=text, revision=2**63)
+    document = entry_document(item.key, item.value, item.revision)
+    assert entry_line(item) == json.dumps(document).encode() + b"\n"

@@ -53,9 +53,11 @@
   # Otherwise the other hosts would go on, and stop a board that still has its vote.
   any_errors_fatal: true
   block:
+    # If no board is fit to lead yet, the others elect one after the removal.
     - name: Transfer the leadership to another board
       ansible.builtin.command: /usr/local/bin/raftpi transfer
       changed_when: true
+      failed_when: false
       when: raftpi_cluster.leader == raftpi_selected_board.name
 
     - name: Remove the member
