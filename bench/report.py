@@ -21,6 +21,7 @@ UNITS = {
     "follower_us": "µs",
     "led_percent": "%",
     "received_mb": "MB",
+    "export_ms": "ms",
     "new_terms": "",
 }
 TRIAL = "**These figures are from a short trial. Do not rely on them: `make bench` replaces them.**"
@@ -40,13 +41,31 @@ READ = Line("one linearizable read", "read")
 PUTS_16 = Line("writes per second, 16 clients", "puts16")
 PUTS_500 = Line("writes per second, 500 clients", "puts500")
 PUT_COST = Line("leader's processor time for a write, 1 client", "put", "leader_us")
+CLIENT_PUT = Line("one write with `Client`", "client-put")
+ASYNC_PUTS = Line("100 writes at once with `AsyncClient`", "async-puts")
 SILENT = Line("failover, leader silent, default timeouts (150 ms; etcd 1 s)", "silent")
 SILENT_EQUAL = Line("failover, leader silent, both with 150 ms", "silent-equal")
 SILENT_WIFI = Line("failover, leader silent, both with 1.5 s (`wifi`)", "silent-wifi")
 MEMORY = Line(f"memory of a node after {MEMORY_PUT_COUNT:,} writes", "memory")
 IDLE = Line("idle use of one core, with raftpi's LED service", "idle")
 TABLES = {
-    "headline": (PUT, READ, PUTS_16, PUTS_500, PUT_COST, SILENT_EQUAL, SILENT_WIFI, MEMORY, IDLE),
+    "headline": (
+        *(PUT, READ, CLIENT_PUT, ASYNC_PUTS, PUTS_16, PUTS_500, PUT_COST),
+        *(SILENT_EQUAL, SILENT_WIFI, MEMORY, IDLE),
+    ),
+    "programs": (
+        CLIENT_PUT,
+        ASYNC_PUTS,
+        Line("**Without the added 8 ms:** one write with `Client`", "client-put", profile="bare"),
+        Line("the same with `AsyncClient`", "async-put", profile="bare"),
+        ASYNC_PUTS._replace(profile="bare"),
+        Line("one read with `Client`", "client-get", profile="bare"),
+        Line("get a lock and release it with `Client`", "client-lock", profile="bare"),
+        Line("list 10,000 keys with `Client`", "client-list", profile="bare"),
+        Line("the same with `AsyncClient`", "async-list", profile="bare"),
+        Line("import 200,000 keys", "import", profile="bare"),
+        Line("export them", "import", "export_ms", "bare"),
+    ),
     "speed": (
         PUT,
         READ,
@@ -84,6 +103,7 @@ TABLES = {
         Line("scans: longest pause", "scans-wifi"),
         Line("loss: elections", "loss", "new_terms"),
         Line("loss: longest pause", "loss"),
+        Line("loss: time until another node leads", "hand-over"),
         Line("catching up: time", "catch-up"),
         Line("catching up: bytes received", "catch-up", "received_mb"),
     ),

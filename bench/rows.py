@@ -10,7 +10,7 @@ from functools import partial
 from operator import methodcaller
 from typing import NamedTuple
 
-from bench import disk_image, weak_links
+from bench import disk_image, program, weak_links
 from bench.load import loop
 from bench.processes import processor_s, resident_mb
 from bench.run import Run
@@ -46,6 +46,21 @@ def event_ms(watcher_count: int, run: Run) -> float:
     for watcher in watchers:
         watcher.run(watcher.watch())
     return median_ms(run.with_costs(lambda: loop.events(writer, watchers, run.seconds)))
+
+
+def library_ms(operation: str, run: Run, *, is_async: bool = False) -> float:
+    if operation == "list":
+        run.cluster.fill_ms(program.LISTED)
+        run.cluster.settle()
+    return run.cluster.library_ms(operation, run.seconds, is_async=is_async)
+
+
+def import_ms(run: Run) -> float:
+    """The figure `export_ms` is the time to get these keys out again."""
+    took_ms = run.cluster.fill_ms(program.IMPORTED)
+    run.cluster.settle()
+    run.figures["export_ms"] = run.cluster.export_ms()
+    return took_ms
 
 
 def idle_percent(run: Run) -> float:
@@ -130,6 +145,14 @@ ROWS = {
     "watchers": Row("ms", partial(event_ms, 500), 1),
     "puts16": Row("1/s", partial(puts_per_s, 16), 1),
     "puts500": Row("1/s", partial(puts_per_s, 500), 2),
+    "client-put": Row("ms", partial(library_ms, "put"), 1),
+    "client-get": Row("ms", partial(library_ms, "get"), 0.5),
+    "client-lock": Row("ms", partial(library_ms, "lock"), 1),
+    "async-put": Row("ms", partial(library_ms, "put", is_async=True), 0.5),
+    "async-puts": Row("ms", partial(library_ms, "puts", is_async=True), 1),
+    "client-list": Row("ms", partial(library_ms, "list"), 0.5),
+    "async-list": Row("ms", partial(library_ms, "list", is_async=True), 0.5),
+    "import": Row("ms", import_ms),
     "silent": SILENT,
     "killed": KILLED,
     "silent-equal": SILENT._replace(settings=EQUAL, repeat_count=3),
@@ -141,6 +164,7 @@ ROWS = {
     "scans-wifi": SCANS._replace(settings=WIFI_NETWORK),
     "catch-up": Row("s", weak_links.catch_up_s, settings=WIFI_NETWORK),
     "loss": LOSS._replace(settings=WIFI_NETWORK),
+    "hand-over": Row("s", weak_links.hand_over_s, settings=WIFI_NETWORK, is_fault=True),
     "disk": Row("B", disk_bytes, needs_own_disk=True),
 }
 
@@ -152,7 +176,10 @@ class Profile(NamedTuple):
     rows: tuple[str, ...]
 
 
+# These compare the libraries, whose time a slow sync would hide.
+LIBRARY_ROWS = ("client-get", "client-lock", "async-put", "client-list", "async-list", "import")
+BOTH_PROFILES = ("put", "puts16", "puts500", "client-put", "async-puts")
 PROFILES = {
-    "card": Profile(0.008, tuple(ROWS)),
-    "bare": Profile(0.0, ("put", "puts16", "puts500")),
+    "card": Profile(0.008, tuple(row for row in ROWS if row not in LIBRARY_ROWS)),
+    "bare": Profile(0.0, tuple(row for row in ROWS if row in (*BOTH_PROFILES, *LIBRARY_ROWS))),
 }

@@ -65,6 +65,21 @@ def longest_pause_ms(disturb: Callable[[Run], None], run: Run) -> float:
     return max(later - earlier for earlier, later in pairwise(sorted(confirmed_s))) * 1000
 
 
+def hand_over_s(run: Run) -> float:
+    """Return the time from the beginning of the loss until another node leads, or TIMEOUT_S."""
+    cluster, followers = run.cluster, run.cluster.followers
+
+    def is_replaced() -> bool:
+        return any(cluster.status(node).is_leader for node in followers)
+
+    with _on_wifi(cluster, [cluster.leader, followers[0]]):
+        cluster.network.set_link(cluster.leader, replace(WIFI, loss=LOSS))
+        start_s = time.perf_counter()
+        with suppress(Failed):
+            _wait_until(is_replaced, "another leader")
+        return time.perf_counter() - start_s
+
+
 def catch_up_s(run: Run) -> float:
     """Return the time from the start of a follower until it has applied the puts that it missed.
 

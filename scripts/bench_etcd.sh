@@ -6,7 +6,7 @@
 set -eu
 
 place=$PWD/build/etcd
-[ -z "${ETCD:-}" ] && [ ! -x "$place/etcd" ] || exit 0
+[ -z "${ETCD:-}" ] && [ ! -x "$place/etcdctl" ] || exit 0
 
 # shellcheck disable=SC2016  # apt replaces it
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 2>/dev/null | head -n 1)
@@ -29,7 +29,7 @@ own_apt() {
 # As root, apt downloads as a user of its own.
 [ "$(id -u)" != 0 ] || chown _apt .
 own_apt update
-own_apt download etcd-server
-dpkg -x etcd-server_*.deb .
+own_apt download etcd-server etcd-client
+for package in etcd-*.deb; do dpkg -x "$package" .; done
 usr/bin/etcd --version
-mv usr/bin/etcd "$place/etcd"
+mv usr/bin/etcd usr/bin/etcdctl "$place"

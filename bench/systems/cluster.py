@@ -1,5 +1,6 @@
 """Three nodes of a system on this machine, with encryption."""
 
+import os
 import subprocess
 import sys
 import time
@@ -15,6 +16,7 @@ from bench.load.connection import TIMEOUT_S, Address, Failed
 from raftpi.errors import RaftpiError
 from raftpi.local_cluster.processes import find_base_port
 
+OWN_TREE = Path(__file__).parents[2]
 NODES = (1, 2, 3)
 PEER_PORT, CLIENT_PORT, OTHER_PORT = 0, 100, 200
 # The host of the clients on the simulated network.
@@ -131,6 +133,22 @@ class Cluster(ABC):
             time.sleep(0.05)
         raise TimeoutError("the nodes do not agree on a leader")
 
+    def _program_ms(self, words: Sequence[object], paths: Sequence[Path]) -> float:
+        """Run `bench.program` with these directories in its path, and return its result."""
+        path = os.pathsep.join(map(str, [*paths, OWN_TREE]))
+        command = [sys.executable, "-m", "bench.program", *map(str, words)]
+        env = {**os.environ, "PYTHONPATH": path}
+        return float(subprocess.check_output(command, cwd=self.directory, env=env))
+
+    def _command_ms(self, words: Sequence[object], env: Mapping[str, str] | None = None) -> float:
+        """Return how long a command takes. What it prints goes to a file."""
+        with (self.directory / "output").open("wb") as output:
+            began_s = time.perf_counter()
+            subprocess.run(
+                list(map(str, words)), cwd=self.directory, env=env, stdout=output, check=True
+            )
+            return 1000 * (time.perf_counter() - began_s)
+
     def _on_computer(self) -> AbstractContextManager[None]:
         return self.network.inside(COMPUTER) if self.settings.has_network else nullcontext()
 
@@ -158,6 +176,18 @@ class Cluster(ABC):
     @abstractmethod
     def start(self, node: int) -> None:
         """Spawn a node, also after `kill`."""
+
+    @abstractmethod
+    def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:
+        """Return the time of an operation of `bench.program` with the fastest such library."""
+
+    @abstractmethod
+    def fill_ms(self, prefix: str) -> float:
+        """Write the keys of `bench.program` with this prefix, and return how long that took."""
+
+    @abstractmethod
+    def export_ms(self) -> float:
+        """Return how long the system's command takes to print the imported keys as JSON."""
 
     @abstractmethod
     def _prepare(self) -> None:

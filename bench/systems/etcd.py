@@ -9,11 +9,15 @@ from pathlib import Path
 
 from bench.load.etcd_client import EtcdClient
 from bench.load.grpc import Call, Channel, fields
+from bench.program import IMPORTED, LISTED
 from bench.systems.cluster import CLIENT_PORT, NODES, OTHER_PORT, PEER_PORT, Cluster, Status
 from raftpi.raft.configuration import PROFILES
 
 # Where scripts/bench_etcd.sh puts it.
 DOWNLOADED = Path(__file__).parents[2] / "build" / "etcd" / "etcd"
+CLIENTS = DOWNLOADED.with_name("clients")
+# Not all Python libraries can use TLS, so nodes also listen on this address without it.
+PLAIN_HOST = "127.0.0.2"
 # etcd refuses an election timeout of fewer heartbeat intervals.
 MIN_HEARTBEAT_COUNT = 5
 
@@ -65,7 +69,7 @@ class Etcd(Cluster):
         url = partial(self._url, "https")
         options = {
             "name": node,
-            "listen-client-urls": url(node, CLIENT_PORT),
+            "listen-client-urls": f"{url(node, CLIENT_PORT)},http://{self._plain(node)}",
             "advertise-client-urls": url(node, CLIENT_PORT),
             # Otherwise gRPC with TLS passes through Go's HTTP server, which is slower.
             "listen-client-http-urls": url(node, OTHER_PORT),
@@ -77,6 +81,25 @@ class Etcd(Cluster):
             **(timing_options(self.settings.timing) if self.settings.timing else {}),
         }
         self._spawn(node, [program(), *(f"--{name}={value}" for name, value in options.items())])
+
+    def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:
+        return min(
+            self._program_ms([library, operation, seconds, self._plain(self.leader)], [CLIENTS])
+            for library in (("aetcd", "etcd_client_py") if is_async else ("pyetcd",))
+        )
+
+    def fill_ms(self, prefix: str) -> float:
+        """etcd has no import, so a program writes transactions."""
+        return self.library_ms("fill" if prefix == LISTED else "import", 0, is_async=False)
+
+    def export_ms(self) -> float:
+        words = [Path(program()).with_name("etcdctl"), "--endpoints", self._plain(self.leader)]
+        return self._command_ms(
+            [*words, "--command-timeout=60s", "get", "--prefix", IMPORTED, "--write-out=json"]
+        )
+
+    def _plain(self, node: int) -> str:
+        return f"{PLAIN_HOST}:{self._address(node, CLIENT_PORT)[1]}"
 
     def _channel(self, node: int) -> Channel:
         return Channel(self._address(node, CLIENT_PORT), self._context)

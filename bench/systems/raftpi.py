@@ -1,5 +1,6 @@
 """A cluster of raftpi, with keys for nodes and clients."""
 
+import json
 import os
 import socket
 import subprocess
@@ -8,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from bench import program
 from bench.load.connection import TIMEOUT_S
 from bench.load.raftpi_client import RaftpiClient
 from bench.load.zmtp import Dealer
@@ -16,6 +18,7 @@ from bench.systems.cluster import (
     DEFAULTS,
     NODES,
     OTHER_PORT,
+    OWN_TREE,
     PEER_PORT,
     Cluster,
     Settings,
@@ -25,7 +28,6 @@ from raftpi.status import unpack_status
 from raftpi.transport import keys
 from raftpi.transport.client_protocol import StatusRequest, pack_request, unpack_reply
 
-OWN_TREE = Path(__file__).parents[2]
 PORTS = {"peer": PEER_PORT, "client": CLIENT_PORT, "status": OTHER_PORT}
 
 
@@ -35,7 +37,9 @@ class Raftpi(Cluster):
     ) -> None:
         """The nodes run the package `raftpi` in the directory `tree`."""
         super().__init__(directory, sync_s, settings)
+        self._tree = tree
         self._env = {**os.environ, "PYTHONPATH": str(tree)}
+        self._key_path = directory / "client.key"
         self._node_keys = {node: keys.make_key_pair() for node in NODES}
         self._client_key = keys.make_key_pair()
 
@@ -62,6 +66,27 @@ class Raftpi(Cluster):
             if any(service.poll() is not None for service in services):
                 raise RuntimeError("an LED service has ended")
 
+    def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:
+        words = ["async_client" if is_async else "client", operation, seconds]
+        return self._program_ms([*words, self._endpoints(), self._key_path], [self._tree])
+
+    def fill_ms(self, prefix: str) -> float:
+        count = program.LIST_COUNT if prefix == program.LISTED else program.IMPORT_COUNT
+        path = self.directory / "keys.jsonl"
+        lines = (json.dumps({"key": k, "value": v}) + "\n" for k, v in program.pairs(prefix, count))
+        path.write_text("".join(lines))
+        return self._own_command_ms("import", path)
+
+    def export_ms(self) -> float:
+        return self._own_command_ms("export", program.IMPORTED)
+
+    def _own_command_ms(self, *words: object) -> float:
+        options = ["--endpoints", self._endpoints(), "--key", self._key_path]
+        return self._command_ms([sys.executable, "-m", "raftpi", *words, *options], self._env)
+
+    def _endpoints(self) -> str:
+        return ",".join(self._url("tcp", node, CLIENT_PORT) for node in NODES)
+
     def _config(self, node: int) -> Path:
         return self.directory / f"pi{node}" / "raftpi.toml"
 
@@ -81,6 +106,7 @@ class Raftpi(Cluster):
         client = keys.TrustedClient(name="bench", role="ordinary", public=self._client_key.public)
         trusted = self.directory / "trusted.toml"
         trusted.write_text(keys.format_trust(keys.Trust(nodes=tuple(nodes), clients=(client,))))
+        keys.write_key(self._key_path, self._client_key)
         for node, pair in self._node_keys.items():
             home = self._config(node).parent
             (home / "run").mkdir(parents=True)

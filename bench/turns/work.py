@@ -72,7 +72,8 @@ class Work:
         self._write(Transaction(operations=(DeletePrefix(prefix),)) for prefix in prefixes)
 
     def lists(self, count: int) -> None:
-        self._read([List(prefix=b"0000/", after=b"", limit=1000)] * count)
+        """List the same keys with different queries, which share no answer."""
+        self._read(List(prefix=b"0000/", after=b"0.%d" % one, limit=1000) for one in range(count))
 
     def backup_pages(self, count: int) -> None:
         self._ask(

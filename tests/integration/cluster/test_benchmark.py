@@ -115,3 +115,11 @@ def test_the_rows_on_wifi_use_the_simulated_links() -> None:
     assert scans["value"][0] > 200
     assert catch_up["value"][0] > 3.2
     assert catch_up["received_mb"][0] > 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("row", ["client-put", "async-puts", "client-list"])
+def test_a_program_with_a_library_is_measured(tmp_path, row) -> None:
+    with Raftpi(tmp_path, SLOW_SYNCS.sync_s) as cluster:
+        took_ms = measure(cluster, SLOW_SYNCS, ROWS[row], scale=0.05)["value"]
+    assert took_ms >= (1 if row == "client-list" else SLOW_SYNCS.sync_s * 1000)
