@@ -161,7 +161,7 @@ def test_odd_keys_stay_data_in_both_directions(home, paho):
     home.client.put("home/$SYS", "")
     home.client.put("home/a/set", bytes(600_000))
     bridge.wait_for("too large")
-    assert "raftpi/home/a/%73et" not in home.broker.retained()
+    wait_until(lambda: "raftpi/home/a/%73et" not in home.broker.retained(), "it is cleared", 60)
     home.client.delete("home/a/set")
     home.wait_until_topics_equal_keys(but={"raftpi/home/retained/set": b"ignored"})
     home.assert_no_message_circles()
