@@ -15,7 +15,7 @@ from tests.unit.verification.sim.broken import VOTING_AHEAD
 EVERY_RARE_STATE = [rare_state for group in RARE_STATES for rare_state in group]
 LIMIT_COUNT = 1000
 # Tried first, which saves minutes. After a change of the simulator, another seed may be needed.
-LIKELY_SEED = 752
+LIKELY_SEED = 4074
 
 
 def make_plan(seed: int, *, combination_count: int) -> SimulationPlan:
