@@ -19,6 +19,7 @@ from raftpi.client.find_cluster import BOARD_CONFIG, has_config
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Timeout, Unavailable, UsageError
+from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
 from raftpi.health.several_clusters import main_cluster_id
 from raftpi.recovery.backup_file import (
@@ -341,6 +342,11 @@ def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
 
 
 def _print_lines(keys: Iterable[Item], *, is_stale: bool) -> None:
+    lines = bytearray()  # with PYTHONUNBUFFERED, as in containers, each write is a system call
     for item in keys:
-        sys.stdout.buffer.write(entry_line(item, is_stale=is_stale))
+        lines += entry_line(item, is_stale=is_stale)
+        if len(lines) >= CHUNK_BYTES:
+            sys.stdout.buffer.write(lines)
+            lines.clear()
+    sys.stdout.buffer.write(lines)
     sys.stdout.buffer.flush()

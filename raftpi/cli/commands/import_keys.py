@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 # The largest transaction that is written. A cluster may allow less.
 BATCH_BYTES = 128 * 1024
 DIGEST_BYTES = 16
+# If the values need more memory than this, the file is read a second time.
+KEPT_BYTES = 32 * 1024 * 1024
 # No key can have this revision, so a write that requires it changes nothing.
 NEVER = 1 << 62
 
@@ -127,9 +129,9 @@ def write_differences(
             wanted.check_sizes(client)
         writer = _KeyWriter(client)
         try:
-            for item in source.items() if written else ():
-                if item.key in written:
-                    writer.add(Put(key=item.key, value=item.value))
+            for key, value in wanted.pairs() if written else ():
+                if key in written:
+                    writer.add(Put(key=key, value=value))
             for key in deleted:
                 writer.add(Delete(key=key))
             writer.flush()
@@ -219,8 +221,8 @@ def _common_prefix(first: bytes, last: bytes) -> bytes:
 class _WantedKeys:
     """The keys of a file with digests of their values, compared with those of the cluster.
 
-    `present` are those that the cluster has with the same value, and `others` its other keys. No
-    values are kept, because all of them may not fit into memory. `prefix` is being read.
+    `present` are those that the cluster has with the same value, and `others` its other keys.
+    `prefix` is being read.
     """
 
     def __init__(self, source: KeyFile, prefixes: tuple[bytes, ...]) -> None:
@@ -230,13 +232,27 @@ class _WantedKeys:
         self.others: set[bytes] = set()
         self.prefix = b""
         self._largest: Put | None = None
+        self._source = source
+        self._values: list[bytes] = []
+        size_bytes = 0
         for item in source.items():
             if item.key in self.digests:
                 raise source.mistake(f"the key {shown(item.key)} is there twice")
             if item.key.startswith(prefixes):
                 self.digests[item.key] = _digest(item.value)
+                size_bytes += sys.getsizeof(item.value)
+                if size_bytes <= KEPT_BYTES:
+                    self._values.append(item.value)
+                else:
+                    self._values.clear()
                 if self._largest is None or len(item.value) >= len(self._largest.value):
                     self._largest = Put(key=item.key, value=item.value)
+
+    def pairs(self) -> Iterator[tuple[bytes, bytes]]:
+        """Yield at least the wanted keys, with their values."""
+        if self._values:
+            return zip(self.digests, self._values, strict=True)
+        return ((item.key, item.value) for item in self._source.items())
 
     def clear(self) -> None:
         """Forget the keys of the cluster that begin with `prefix`."""

@@ -143,8 +143,8 @@ class AsyncCaller(Caller):
         self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
     ) -> Steps[tuple[SuccessReply, int]]:
         """See `Caller.ask_leader`. New watches begin first, so they miss nothing after it."""
-        until_us = self.deadline_us(timeout_us)
         if self._connections.new_watches:
+            until_us = self.deadline_us(timeout_us)
             yield from self.begin_watches(timeout_us, on_pending)
             timeout_us = max(0, until_us - self.now_us())
         return (yield from super().ask_leader(call, timeout_us, on_pending))

@@ -197,6 +197,13 @@ def test_export_prints_lines_that_import_reads(
     assert capsysbinary.readouterr().out == b"nothing to do: all keys are there already\n"
 
 
+def test_a_long_export_has_each_key_once(client: Store, run: Run) -> None:
+    keys = [f"long/{number:03}" for number in range(200)]
+    for key in map(str.encode, keys):
+        client.items[key] = Entry(key=key, value=b"v" * 1000, revision=9)
+    assert [json.loads(line)["key"] for line in run("export", "long/")[1].splitlines()] == keys
+
+
 def test_a_survivor_is_read_with_a_warning(client: Store, run: Run) -> None:
     warning = (
         "raftpi: STALE: pi1 alone says what it knew at revision 47. Newer writes may be missing\n"
@@ -234,9 +241,11 @@ def lines_of(keys: dict[str, str]) -> str:
     return "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in keys.items())
 
 
+@pytest.mark.parametrize("kept_bytes", [0, 50, 1000], ids=["none fits", "one fits", "all fit"])
 def test_import_writes_only_what_differs(
-    client: Store, run: Run, monkeypatch: pytest.MonkeyPatch
+    client: Store, run: Run, monkeypatch: pytest.MonkeyPatch, kept_bytes: int
 ) -> None:
+    monkeypatch.setattr("raftpi.cli.commands.import_keys.KEPT_BYTES", kept_bytes)
     keys = {"room/1": "new", "room/2": "v7", "added": "1"}
     for expected in (
         (0, "2 keys written\n", "raftpi: writes 2 keys of 3\n"),
