@@ -7,7 +7,7 @@ import builtins
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import suppress
 from os import PathLike
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, overload
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
@@ -188,6 +188,28 @@ class AsyncClient:
 
     async def cas(self, key: Text, old: Text | None, new: Text) -> bool:
         return await self._run(key_value_calls.cas, key, old, new, self._timeout_us)
+
+    @overload
+    async def update(
+        self,
+        key: Text,
+        function: Callable[[Entry | None], Text | Entry],
+        *,
+        ttl_s: float | None = None,
+        lease: LeaseView | int | None = None,
+        timeout_s: float | None = None,
+    ) -> Entry: ...
+
+    @overload
+    async def update(
+        self,
+        key: Text,
+        function: UpdateFunction,
+        *,
+        ttl_s: float | None = None,
+        lease: LeaseView | int | None = None,
+        timeout_s: float | None = None,
+    ) -> Entry | None: ...
 
     async def update(
         self,

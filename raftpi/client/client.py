@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from types import TracebackType
+from typing import overload
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
@@ -272,6 +273,28 @@ class Client:
         Raises Refused, Timeout (the value may be written), Unavailable and UsageError.
         """
         return self._run(key_value_calls.cas, key, old, new, self._timeout_us)
+
+    @overload
+    def update(
+        self,
+        key: Text,
+        function: Callable[[Entry | None], Text | Entry],
+        *,
+        ttl_s: float | None = None,
+        lease: LeaseView | int | None = None,
+        timeout_s: float | None = None,
+    ) -> Entry: ...
+
+    @overload
+    def update(
+        self,
+        key: Text,
+        function: UpdateFunction,
+        *,
+        ttl_s: float | None = None,
+        lease: LeaseView | int | None = None,
+        timeout_s: float | None = None,
+    ) -> Entry | None: ...
 
     def update(
         self,
