@@ -5,7 +5,7 @@ from raftpi.daemon.memory import DATA_PART
 from raftpi.node import CommandCommitted, RequestRejected
 from raftpi.node.data_limit import REPORT_INTERVAL_US
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import outcome
+from tests.unit.node.cluster import outcome
 
 TABLE = {
     "all data": f"1/{DATA_PART} of the memory of the smallest board; `limit_bytes` in `[store]`"

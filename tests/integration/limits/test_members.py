@@ -4,7 +4,7 @@ from raftpi.config.file import RECOMMENDED_MEMBER_COUNT, check_text
 from raftpi.node import CommandCommitted, MembershipChangeStarted, RequestRejected
 from raftpi.verification.sim.cluster import VirtualCluster
 from tests.unit.config.test_file import member
-from tests.unit.node.test_node import followers, outcome, put
+from tests.unit.node.cluster import followers, outcome, put
 
 TABLE = {
     "members": f"{RECOMMENDED_MEMBER_COUNT} are recommended",

@@ -8,7 +8,7 @@ from raftpi.node import NotLeader
 from raftpi.node.client_requests import WAITING_LIMIT_BYTES, WAITING_LIMIT_COUNT
 from raftpi.node.overload import WAIT_LIMIT_US
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import put
+from tests.unit.node.cluster import put
 
 TABLE = {
     "waiting requests": f"wait {WAIT_LIMIT_US / 1e6} s; "

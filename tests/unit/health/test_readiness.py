@@ -13,7 +13,7 @@ from raftpi.raft.messages import Heartbeat
 from raftpi.raft.state import Limits
 from raftpi.status import pack_status, unpack_status
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, outcome, put
+from tests.unit.node.cluster import followers, outcome, put
 from tests.unit.node.test_old_copy import start_with_older_copy
 
 

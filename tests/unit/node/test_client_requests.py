@@ -6,7 +6,7 @@ from raftpi.command import Get, pack_query, unpack_listing
 from raftpi.node import CommandCommitted, NotLeader, QueryAnswered, RequestRejected, TransferStarted
 from raftpi.raft.ready import Role
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, outcome, put
+from tests.unit.node.cluster import followers, outcome, put
 
 
 def handing_over(seed: int) -> tuple[VirtualCluster, int, int]:

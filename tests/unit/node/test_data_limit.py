@@ -16,8 +16,8 @@ from raftpi.node.status import status_of
 from raftpi.raft.messages import MemberReport
 from raftpi.raft.ready import Role
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.unit.node.cluster import followers, outcome
 from tests.unit.node.coordination import new_cluster
-from tests.unit.node.test_node import followers, outcome
 
 SETTLE_US = 500_000
 VALUE_BYTES = 10_000

@@ -9,7 +9,7 @@ from raftpi.raft.messages import AppendEntriesResponse
 from raftpi.raft.ready import Role
 from raftpi.status import NodeStatus
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, outcome, put
+from tests.unit.node.cluster import followers, outcome, put
 
 SETTLE_US = 500_000
 LIFE_US = 20_000_000

@@ -16,8 +16,8 @@ from raftpi.node.feature_level import FOUNDING_US
 from raftpi.node.status import status_of
 from raftpi.raft.messages import AppendEntries
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.unit.node.cluster import followers
 from tests.unit.node.coordination import Session, call, new_cluster
-from tests.unit.node.test_node import followers
 
 COMMAND = Transaction()
 

@@ -10,7 +10,7 @@ from raftpi.node.group_commit import FULL_BYTES, GROUP_COUNT
 from raftpi.raft.ready import Role
 from raftpi.raft.state import Limits
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import put
+from tests.unit.node.cluster import put
 
 SYNC_US = 8_000
 

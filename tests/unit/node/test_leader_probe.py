@@ -9,7 +9,7 @@ from raftpi.raft.messages import RequestReadIndex
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.network import NetworkConditions
 from tests.unit.health.test_readiness import reason, status, write
-from tests.unit.node.test_node import followers
+from tests.unit.node.cluster import followers
 
 SECOND_US = 1_000_000
 

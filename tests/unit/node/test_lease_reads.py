@@ -14,9 +14,9 @@ from raftpi.coordination import (
 )
 from raftpi.kv import state_machine
 from raftpi.node import NotLeader, OutcomeUnknown, QueryAnswered, RequestRejected
+from tests.unit.node.cluster import followers
 from tests.unit.node.coordination import TTL_US, Session, call, new_cluster, renew
 from tests.unit.node.test_leases import COMMIT_US, ended_after_us
-from tests.unit.node.test_node import followers
 
 
 def ask(cluster, node_id=0, **fields):

@@ -5,8 +5,8 @@ import pytest
 from raftpi.coordination import Changed, EndLease, Lock, NoLease, Transaction, unpack_extended
 from raftpi.node import NotLeader, OutcomeUnknown, QueryAnswered, RequestRejected, budget
 from raftpi.raft.ready import Role
+from tests.unit.node.cluster import followers
 from tests.unit.node.coordination import TTL_US, Session, call, new_cluster, renew
-from tests.unit.node.test_node import followers
 
 # The time from the leader's decision until all nodes have applied it.
 COMMIT_US = 50_000

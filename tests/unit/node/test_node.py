@@ -1,6 +1,6 @@
 """Whole nodes in simulated time: bootstrap, clients, failover, empty data directories."""
 
-from raftpi.command import Get, List, Put, Stamp, Written, pack_command, pack_query, unpack_listing
+from raftpi.command import Get, List, Written, pack_query, unpack_listing
 from raftpi.command import unpack_result as unpacked
 from raftpi.node import (
     CommandCommitted,
@@ -14,25 +14,10 @@ from raftpi.node.status import status_of
 from raftpi.raft.messages import AppendEntries, Heartbeat, RequestPreVote, RequestVote
 from raftpi.raft.ready import Role
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.unit.node.cluster import followers, outcome, put
 from tests.unit.node.sent import appended_bytes, count_sent
 
 ELECTION_US = 300_000
-
-
-def put(number: int, *, session_id: int = 5, value: bytes = b"v") -> bytes:
-    stamp = Stamp(session_id=session_id, sequence=number, first_pending=number, began_index=0)
-    return pack_command(stamp, Put(key=b"k%d" % number, value=value))
-
-
-def outcome(cluster: VirtualCluster, node_id: int) -> object:
-    """Run until this node has an outcome, and return it."""
-    outcomes = cluster.boards[node_id].outcomes
-    assert cluster.run_until(lambda: bool(outcomes)), "no outcome"
-    return outcomes.pop(0)
-
-
-def followers(cluster: VirtualCluster, leader: int) -> list[int]:
-    return [node_id for node_id in cluster.boards if node_id != leader]
 
 
 def test_three_new_nodes_create_a_cluster_and_elect_a_leader() -> None:

@@ -4,7 +4,7 @@ from raftpi.command import Get, pack_query
 from raftpi.node import CommandCommitted, NotLeader, OutcomeUnknown, RequestOutcome
 from raftpi.raft.messages import AppendEntriesResponse
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, put
+from tests.unit.node.cluster import followers, put
 
 STALL_US = 120_000
 

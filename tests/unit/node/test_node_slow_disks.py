@@ -13,7 +13,7 @@ from raftpi.node import CommandCommitted
 from raftpi.raft.configuration import PROFILES
 from raftpi.raft.messages import AppendEntries, AppendEntriesResponse, Heartbeat
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, put
+from tests.unit.node.cluster import followers, put
 
 SECOND_US = 1_000_000
 SLICE_US = 20_000

@@ -6,7 +6,7 @@ from raftpi.node.status import status_of
 from raftpi.raft.ready import Role
 from raftpi.raft.replication import CONTRADICTION
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.test_node import followers, outcome, put
+from tests.unit.node.cluster import followers, outcome, put
 
 
 def start_with_older_copy(cluster: VirtualCluster, node_id: int, *, written: int = 3) -> None:

@@ -9,7 +9,7 @@ from raftpi.node import MachineAdapter
 from raftpi.node.snapshots import BLOCK_BYTES
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.node_driver import CodeUnderTest
-from tests.unit.node.test_node import outcome
+from tests.unit.node.cluster import outcome
 
 
 class Queue:

@@ -2,10 +2,10 @@
 
 from raftpi.coordination import FEATURE_LEVEL, unpack_state_page, unpack_watched
 from raftpi.node import QueryAnswered, leases
+from tests.unit.node.cluster import followers
 from tests.unit.node.coordination import TTL_US, Session, call, keys, new_cluster, read_keys
 from tests.unit.node.test_feature_level import lead, levels, mixed_cluster, restart
 from tests.unit.node.test_leases import COMMIT_US, ended_after_us, exists
-from tests.unit.node.test_node import followers
 from tests.unit.node.test_watches import WAIT_US, put
 
 

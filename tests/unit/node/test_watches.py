@@ -24,9 +24,9 @@ from raftpi.raft.messages import AppendEntries
 from raftpi.raft.read_index import SERVES_READS_US
 from raftpi.raft.state import Limits
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.unit.node.cluster import followers
 from tests.unit.node.coordination import Session, call, keys, new_cluster, read_keys
 from tests.unit.node.test_disk_full import empty, fill, write_until
-from tests.unit.node.test_node import followers
 
 WAIT_US = 5_000_000
 

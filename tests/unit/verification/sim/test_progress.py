@@ -14,7 +14,7 @@ from raftpi.verification.sim.network import NetworkConditions
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.progress_run import needed_bytes_of
 from raftpi.verification.sim.run import run_seed, run_seeds
-from tests.unit.node.test_node import put
+from tests.unit.node.cluster import put
 
 PROGRESS = PlanOverrides(progress=True)
 LOCKS = PlanOverrides(progress=True, coordination=True)
