@@ -146,7 +146,11 @@ def refused_by(board: str, reason: str) -> str:
 
 def lease_of(message: Message) -> int:
     """Return the existing lease that a message uses or ends, or 0."""
-    return message.lease if isinstance(message, Transaction | Lock | Unlock | EndLease) else 0
+    if not isinstance(message, ClientCommand):
+        return 0
+    if isinstance(message, Transaction | Lock | Unlock | EndLease):
+        return message.lease
+    assert_never(message)
 
 
 def rights_from(owner: str, read: object, write: object) -> Rights:

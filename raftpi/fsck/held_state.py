@@ -7,9 +7,19 @@ of them are committed.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import assert_never
 
 from raftpi.command import RECOVERED_INDEX_STEP
-from raftpi.coordination import FEATURE_LEVEL, Lock, RaiseLevel, Transaction, unpack_extended
+from raftpi.coordination import (
+    FEATURE_LEVEL,
+    EndLease,
+    ExpireLeases,
+    Lock,
+    RaiseLevel,
+    Transaction,
+    Unlock,
+    unpack_extended,
+)
 from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, ProtocolError, StorageFailure
 from raftpi.fsck.check import check_is_directory
 from raftpi.kv.state_machine import KeyValueMachine
@@ -216,6 +226,8 @@ def _level_and_longest_ttl_ms(
                 ttls_ms[entry.index] = command.ttl_ms
             elif isinstance(command, Lock):
                 longest_ttl_ms = max(longest_ttl_ms, ttls_ms.get(command.lease, 0))
+            elif not isinstance(command, Transaction | Unlock | EndLease | ExpireLeases):
+                assert_never(command)
     return level, longest_ttl_ms
 
 

@@ -11,7 +11,7 @@ only the leader checks it, before the command enters the log.
 import reprlib
 from collections.abc import Sequence
 from dataclasses import asdict, fields
-from typing import Final
+from typing import Final, assert_never
 
 import msgpack
 
@@ -212,8 +212,10 @@ def extended_fault(stamp: Stamp, command: ClientCommand) -> str:
     if not fault and not all(_names(command)):
         what = "key" if isinstance(command, Transaction) else "name of the lock"
         fault = f"the {what} is empty"
-    if fault or not isinstance(command, Transaction):
+    if fault or isinstance(command, Lock | Unlock | EndLease):
         return fault
+    if not isinstance(command, Transaction):
+        assert_never(command)
     count = len(command.conditions) + len(command.operations)
     if count > TRANSACTION_COUNT:
         return (
@@ -233,10 +235,15 @@ def lacks_lease(command: ClientCommand) -> bool:
     In a transaction, 0 means no lease. To release or to end what does not exist succeeds, as it did
     in the logs of 0.1.0.
     """
-    needs_lease = isinstance(command, Lock) or (
-        isinstance(command, EndLease) and not command.by_owner
-    )
-    return needs_lease and command.lease == 0
+    match command:
+        case Transaction() | Unlock():
+            return False
+        case Lock():
+            return command.lease == 0
+        case EndLease():
+            return command.lease == 0 and not command.by_owner
+        case _:
+            assert_never(command)
 
 
 def command_refusal(command: bytes, settings: MachineSettings) -> str:
@@ -284,7 +291,9 @@ def _extended_refusal(command: bytes, settings: MachineSettings) -> str:
     if isinstance(parsed, Transaction):
         size_bytes = sum(map(len, names)) + sum(map(len, _values(parsed)))
         return _size_refusal("transaction", size_bytes, settings.value_bytes, "cluster.value_bytes")
-    return ""
+    if isinstance(parsed, Unlock | EndLease):
+        return ""
+    assert_never(parsed)
 
 
 def _names(command: ClientCommand) -> list[bytes]:
@@ -293,6 +302,8 @@ def _names(command: ClientCommand) -> list[bytes]:
         return []
     if isinstance(command, Lock | Unlock):
         return [command.name]
+    if not isinstance(command, Transaction):
+        assert_never(command)
     parts = [*command.conditions, *command.operations]
     return [
         part.name if isinstance(part, LockIsHeld) else part.key

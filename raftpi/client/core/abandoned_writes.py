@@ -9,9 +9,18 @@ So the abandoned write has run before the fence, or it never runs.
 
 from collections.abc import Iterator
 from os.path import commonprefix
+from typing import assert_never
 
 from raftpi.command import CompareAndSwap, Delete, Operation, Put, Stamp, pack_command
-from raftpi.coordination import ClientCommand, DeletePrefix, Transaction, pack_extended
+from raftpi.coordination import (
+    ClientCommand,
+    DeletePrefix,
+    EndLease,
+    Lock,
+    Transaction,
+    Unlock,
+    pack_extended,
+)
 
 
 class AbandonedWrites:
@@ -68,8 +77,17 @@ class AbandonedWrites:
 
 def _names(write: object) -> list[bytes]:
     """Return the keys and prefixes that a command changes. It need not be valid."""
-    if isinstance(write, Put | Delete | CompareAndSwap):
-        return [write.key]
-    if isinstance(write, Transaction) and isinstance(write.operations, tuple | list):
-        return [name for operation in write.operations for name in _names(operation)]
-    return [write.prefix] if isinstance(write, DeletePrefix) else []
+    if not isinstance(write, Operation | ClientCommand | DeletePrefix):
+        return []
+    match write:
+        case Put() | Delete() | CompareAndSwap():
+            return [write.key]
+        case DeletePrefix():
+            return [write.prefix]
+        case Transaction():
+            operations = write.operations if isinstance(write.operations, tuple | list) else ()
+            return [name for operation in operations for name in _names(operation)]
+        case Lock() | Unlock() | EndLease():
+            return []
+        case _:
+            assert_never(write)

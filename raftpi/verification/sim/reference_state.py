@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
-from typing import TypeVar
+from typing import TypeVar, assert_never
 
 from raftpi.command import (
     CompareAndSwap,
@@ -32,6 +32,7 @@ from raftpi.coordination import (
     ClientCommand,
     ConditionFailed,
     DeletePrefix,
+    EndLease,
     ExpireLeases,
     ExtendedResult,
     KeyChange,
@@ -243,6 +244,8 @@ class ReferenceState:
             return self._request_lock(command)
         if isinstance(command, Unlock):
             return self._release(command)
+        if not isinstance(command, EndLease):
+            assert_never(command)
         count = self._end([command.lease]) if command.by_owner else 0
         return Changed(revision=self.index, count=count)
 
