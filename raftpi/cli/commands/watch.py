@@ -3,6 +3,7 @@
 import os
 import select
 import signal
+import stat
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -136,12 +137,16 @@ def _closed_with_output(events: "Watch") -> Iterator[Callable[[], bool]]:
     except OSError:  # not a file
         yield lambda: False
         return
+    # Only errors, such as a pipe without a reader. Linux always reports them, but macOS only if an
+    # event is asked for (`poll_nocancel` in XNU). Not for a device, for which that can fail there.
+    mode = os.fstat(output).st_mode
+    wanted = select.POLLHUP if stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode) else 0
     poll = select.poll()
-    poll.register(output, 0)  # only errors, such as a pipe without a reader
+    poll.register(output, wanted)
 
     def wait() -> None:
         waiting = select.poll()  # one thread at a time may use such an object
-        waiting.register(output, 0)
+        waiting.register(output, wanted)
         waiting.poll()
         events.close()
 

@@ -1,11 +1,16 @@
 """On macOS and Windows, a command that cannot work says in one line what works there."""
 
+import os
+import select
 import subprocess
 import sys
+import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from raftpi.cli.commands.watch import _closed_with_output
 from tests import ROOT
 from tests.support.fake_client import FakeClient
 from tests.unit.cli.conftest import Run
@@ -55,3 +60,20 @@ def test_a_missing_module_gives_no_traceback_on_windows(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr.count("\n")) == (2, 1)
     assert "on Windows use WSL 2" in done.stderr
+
+
+def test_a_watch_ends_with_its_reader_on_macos(monkeypatch: pytest.MonkeyPatch) -> None:
+    def poll_that_needs_events(new_poll=select.poll):
+        real = new_poll()
+        return SimpleNamespace(
+            poll=real.poll, register=lambda fd, events: events and real.register(fd, events)
+        )
+
+    reader, writer = os.pipe()
+    os.close(reader)
+    closed = threading.Event()
+    with os.fdopen(writer, "w") as output, monkeypatch.context() as patch:
+        patch.setattr(select, "poll", poll_that_needs_events)
+        patch.setattr(sys, "stdout", output)
+        with pytest.raises(BrokenPipeError), _closed_with_output(SimpleNamespace(close=closed.set)):
+            assert closed.wait(30)
