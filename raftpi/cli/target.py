@@ -19,6 +19,7 @@ from raftpi.errors import Refused, Timeout, Unavailable, UsageError
 from raftpi.kubernetes.names import NAME_VARIABLE
 from raftpi.recovery.target import UNIT, Target
 from raftpi.status import NodeStatus
+from raftpi.system.paths import expand_home
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -60,9 +61,9 @@ def find_target(arguments: "Namespace", node_id: int | None) -> ConfiguredTarget
     if arguments.dir and arguments.config:
         raise UsageError("--dir and --config cannot be used together")
     key = arguments.key_file or os.environ.get("RAFTPI_KEY") or ""
-    directory = arguments.dir
+    directory = expand_home(arguments.dir or "")
     if not directory and not arguments.config and not has_config(BOARD_CONFIG):
-        directory = os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY
+        directory = expand_home(os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY)
     target = (
         _on_this_computer(directory, node_id)
         if directory

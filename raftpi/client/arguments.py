@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from raftpi.client.core.known_nodes import parse_endpoints
-from raftpi.client.find_cluster import find_cluster
+from raftpi.client.find_cluster import find_cluster, note_default
 from raftpi.errors import UsageError
 
 if TYPE_CHECKING:
@@ -27,6 +27,8 @@ def endpoints_and_key(
     """
     if endpoints is None and key is None:
         cluster = find_cluster()
+        if cluster.is_default:
+            note_default(cluster)
         endpoints, key = cluster.endpoints, cluster.key or None
     loaded = None
     if key is not None:

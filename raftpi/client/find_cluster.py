@@ -8,12 +8,15 @@ and `Client` use it. Imports are inside functions where only some callers need t
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import field, replace
+from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.formats.endpoint import connect_endpoint
 from raftpi.frozen import frozen_dataclass
+from raftpi.system.paths import expand_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -115,6 +118,15 @@ def _check_default_is_meant() -> None:
             raise default_not_used(f"with an empty {name}")
 
 
+@cache  # a program may make many clients, and some commands look for the cluster twice
+def note_default(cluster: ClusterEndpoints) -> None:
+    """In a terminal, say once on standard error that the cluster in ~/.config/raftpi is used."""
+    with suppress(AttributeError, OSError, ValueError):  # a program may close or replace stderr
+        if sys.stderr.isatty():
+            names = ", ".join(node.name for node in cluster.nodes)
+            sys.stderr.write(f"raftpi: using the cluster in ~/.config/raftpi ({names})\n")
+
+
 def default_not_used(when: str) -> UsageError:
     """Return the error for a case in which the boards must not be reached by accident."""
     return UsageError(
@@ -173,8 +185,9 @@ def from_directory(directory: str) -> ClusterEndpoints:
             for node in document["nodes"]
         )
 
+    directory = expand_home(directory)
     nodes = read_cluster_file(Path(directory), nodes_in)
-    return ClusterEndpoints(nodes=nodes, complete=True, directory=str(directory))
+    return ClusterEndpoints(nodes=nodes, complete=True, directory=directory)
 
 
 def read_cluster_file(directory: "Path", parse: Callable[[Any], T]) -> T:
@@ -221,6 +234,7 @@ def from_config(path: str, *, has_key: bool = False) -> ClusterEndpoints:
     """
     from pathlib import Path
 
+    path = expand_home(path)
     document, source = _read_config(path)
     members = document.get("member")
     if not isinstance(members, list) or not members:
@@ -252,11 +266,10 @@ def from_config(path: str, *, has_key: bool = False) -> ClusterEndpoints:
 
 def _read_config(path: str) -> tuple[dict[str, Any], str]:
     """Return a raftpi.toml with the settings of the environment, and what names the members."""
-    import tomllib
-    from pathlib import Path
+    from raftpi.formats.toml_file import read_toml
 
     try:
-        document = tomllib.loads(Path(path).read_text(encoding="utf-8"))
+        document = read_toml(path)
     except OSError as error:
         if not (isinstance(error, FileNotFoundError) and has_config(path)):
             raise UsageError(f"cannot read {path}: {error.strerror}") from error

@@ -18,6 +18,7 @@ from raftpi.config.environment import DEFAULT_PATH, has_members, id_of_host, mis
 from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, origin_of, shown
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import Endpoint, parse_endpoint, parse_listen
+from raftpi.formats.toml_file import TOML_ENCODING
 from raftpi.health import status_led
 from raftpi.raft.configuration import PROFILES, Timing
 
@@ -441,8 +442,7 @@ def _read(path: Path, environment: Mapping[str, str]) -> str:
     if len(data) > FILE_LIMIT_BYTES:
         raise ConfigurationError(f"{path}: not a raftpi.toml (larger than 1 MiB)")
     try:
-        # Some editors on Windows write a byte order mark at the beginning.
-        return data.decode("utf-8-sig")
+        return data.decode(TOML_ENCODING)
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise ConfigurationError(f"{path}:{line}: not UTF-8; save the file as UTF-8") from error

@@ -9,6 +9,7 @@ from typing import Any
 
 from raftpi.config.schema import NAME_PATTERN
 from raftpi.errors import KeyProblem, UsageError
+from raftpi.formats.toml_file import TOML_ENCODING
 from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.rights import Rights, rights_from
 from raftpi.system.file_changes import FileChanges, is_deleted
@@ -78,7 +79,7 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
                     f"{path}: other users can write to this file, and so give themselves access: "
                     f"chmod 640 {path}"
                 )
-            text = file.read().decode("utf-8-sig")
+            text = file.read().decode(TOML_ENCODING)
     except FileNotFoundError as error:
         raise KeyProblem(f"{path}: no such file; create it with: raftpi web-token NAME") from error
     except OSError as error:

@@ -14,6 +14,7 @@ from raftpi.config.file import Config, load_config, source_of
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.errors import ConfigurationError, KeyProblem
 from raftpi.formats.endpoint import normal_endpoint, parse_endpoint
+from raftpi.system.paths import expand_home
 from raftpi.transport.keys import (
     ClientKey,
     Trust,
@@ -158,7 +159,7 @@ def board_client_key(config: Config, config_path: Path, board: HostSystem) -> Cl
     """Return the client key of this board, else that of RAFTPI_KEY, or None if none is usable."""
     path = config_path.parent / CLIENT_KEY_NAME
     if not board.may(path, os.R_OK):
-        path = Path(os.environ.get("RAFTPI_KEY") or path)
+        path = Path(expand_home(os.environ.get("RAFTPI_KEY") or path))
     if config.security.keys is None or not board.may(path, os.R_OK):
         return None
     try:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from raftpi.errors import KeyProblem
+from raftpi.formats.toml_file import TOML_ENCODING
 from raftpi.kubernetes import names as fixed
 from raftpi.kubernetes.decisions import Settings
 from raftpi.kubernetes.names import Names, Paths
@@ -59,7 +60,7 @@ class Files:
         if (settings, secret) == self._written:
             return False
         source = str(self._paths.secret / fixed.TRUSTED)
-        trust = parse_trust(secret[fixed.TRUSTED].decode("utf-8-sig", "replace"), source)
+        trust = parse_trust(secret[fixed.TRUSTED].decode(TOML_ENCODING, "replace"), source)
         public_key = self._trusted_key(secret["node.key"], trust)
         nodes = tuple(node for node in trust.nodes if node.id in settings.node_ids)
         text = config_text(self._names, self._paths, self._node_id, settings)

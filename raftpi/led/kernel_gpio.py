@@ -3,8 +3,8 @@
 On a Pi Zero 2 W the imports of the LED service take more than a second. Until then, the LED would
 show the last colour of a process that was killed, because Raspberry Pi's kernel does not change a
 pin that is released. So a new process first requests the three pins from the kernel, with red on,
-and holds them until gpiozero takes over. To be fast, this module imports no other module of raftpi
-and only those of Python that are loaded anyway.
+and holds them until gpiozero takes over. To be fast, this module imports only the reader of TOML,
+and those modules of Python that are loaded anyway.
 
 The interface is in <linux/gpio.h>: GPIO_V2_GET_LINE_IOCTL and GPIO_GET_CHIPINFO_IOCTL. The kernel
 calls a pin a line.
@@ -133,13 +133,11 @@ def _read_pins(
     config_path: str, environment: "os._Environ[str]"
 ) -> tuple[tuple[int, int, int], bool]:
     """Return the pins for red, green and blue, and whether the LED has a common anode."""
-    import tomllib
+    from raftpi.formats.toml_file import read_toml
 
     try:
         try:
-            # pathlib takes 30 ms on a Pi Zero.
-            with open(config_path, "rb") as file:  # noqa: PTH123
-                document = tomllib.load(file)
+            document = read_toml(config_path)
         except FileNotFoundError:
             document = {}
         if lamp := {name: text for name, text in environment.items() if "RAFTPI_LAMP_" in name}:

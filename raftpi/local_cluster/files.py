@@ -254,10 +254,10 @@ def config_text(
 
 def chaos_enabled(path: Path) -> bool:
     """Whether this configuration allows fault injection; False if it cannot be read."""
-    import tomllib
+    from raftpi.formats.toml_file import read_toml
 
     try:
-        chaos = tomllib.loads(path.read_text(encoding="utf-8")).get("chaos", {})
+        chaos = read_toml(path).get("chaos", {})
     except (OSError, ValueError, RecursionError):
         return False
     return isinstance(chaos, dict) and chaos.get("enabled") is True

@@ -22,10 +22,12 @@ import zmq
 
 from raftpi.errors import KeyProblem
 from raftpi.formats.endpoint import normal_endpoint
+from raftpi.formats.toml_file import TOML_ENCODING
 from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.frozen import frozen_dataclass
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
 from raftpi.system.file_changes import FileChanges
+from raftpi.system.paths import expand_home
 from raftpi.system.portable import sync_file
 from raftpi.transport.address_hints import BOARD_HINTS, HINTS_NAME, AddressHints
 
@@ -198,7 +200,7 @@ def key_in(data: bytes, path: Path) -> KeyPair:
     try:
         if len(data) > FILE_BYTES:
             raise KeyProblem(f"{path} is not a key file: it is larger than {FILE_BYTES} bytes")
-        document = tomllib.loads(data.decode("utf-8"))
+        document = tomllib.loads(data.decode(TOML_ENCODING))
     except (ValueError, RecursionError):
         raise KeyProblem(shape) from None
     if set(document) != {"public", "secret"}:
@@ -353,7 +355,7 @@ def read_public_file(path: Path, what: str) -> str:
     if len(data) > TRUST_FILE_BYTES:
         raise KeyProblem(f"{path}: not a {what} (larger than 1 MiB)")
     try:
-        return data.decode("utf-8-sig")
+        return data.decode(TOML_ENCODING)
     except UnicodeDecodeError as error:
         raise KeyProblem(f"{path}: not UTF-8; save the file as UTF-8") from error
 
@@ -575,6 +577,7 @@ def load_client_key(path: Path) -> ClientKey:
 
     Raises KeyProblem.
     """
+    path = Path(expand_home(path))
     key_file = KeyFile(path)
     pair = read_key(path, group_may_read=True)
     trust_path = path.parent / TRUST_NAME

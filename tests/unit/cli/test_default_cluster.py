@@ -1,12 +1,16 @@
 """The default in ~/.config/raftpi. pytest hides it, so all runs in processes of their own."""
 
 import os
+import pickle
 import pty
 import subprocess
 import sys
 
 import pytest
 
+from raftpi.client import Client
+from raftpi.client.find_cluster import find_cluster, from_config, from_directory
+from raftpi.errors import UsageError
 from raftpi.transport.keys import Trust, TrustedNode, format_trust, make_key_pair, write_key
 from tests import ROOT
 
@@ -105,3 +109,25 @@ def test_pytest_hides_the_default_without_any_fixture(python, tmp_path):
     (tmp_path / "test_program.py").write_text(TESTS)
     output = python("-m", "pytest", "-p", "raftpi.testing", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert "4 passed" in output, output
+
+
+def test_a_program_names_the_default_once_in_a_terminal(python):
+    program = f"{SHOW_CLIENT}; Client(); import os; os.write(2, b'end')"
+    screen, terminal = pty.openpty()
+    with os.fdopen(screen, "rb") as shown:
+        with os.fdopen(terminal, "wb") as stderr:
+            assert python("-c", program, stderr=stderr) == "True\n"
+        expected = f"{NOTE}\r\nend".encode()
+        assert shown.read(len(expected)) == expected
+    assert python("-c", f"import sys; sys.stderr = None; {SHOW_CLIENT}") == "True\n"
+
+
+def test_paths_may_begin_with_a_tilde(python, tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    key = "~/.config/raftpi/client.key"
+    with Client(key=key) as client, pickle.loads(pickle.dumps(client)) as copy:
+        assert copy.key == client.key
+    assert find_cluster(key).nodes[0].name == "attic"
+    for read in (from_config, from_directory):
+        with pytest.raises(UsageError, match="/home/missing"):
+            read("~/missing")

@@ -111,7 +111,7 @@ def watch(step, client, on_begun, timeout_s):
 
 def preferred_in(config):
     """Return the names of the members with the highest priority in this raftpi.toml."""
-    members = tomllib.loads(Path(config).read_text(encoding="utf-8"))["member"]
+    members = tomllib.loads(Path(config).read_text(encoding="utf-8-sig"))["member"]
     highest = max(one.get("priority", 0) for one in members)
     return [one["name"] for one in members if one.get("priority", 0) == highest]
 

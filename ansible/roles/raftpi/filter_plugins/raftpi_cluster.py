@@ -140,7 +140,7 @@ def lost_options(names, features_text, settings_text=None):
     if "restore-lost" not in _document(features_text).get("features", []):
         return []
     if settings_text is not None:
-        tables = tomllib.loads(settings_text).get("member", [])
+        tables = _member_tables(settings_text)
         names = [table["name"] for table in tables if table.get("name") in names]
     return ["--lost", *names] if names else []
 
@@ -229,7 +229,7 @@ def old_addresses(boards, hostvars):
     """
     found = {}
     texts = [hostvars[one["host"]]["_raftpi_probe"].get("stdout") for one in boards]
-    tables = [table for text in texts if text for table in tomllib.loads(text).get("member", [])]
+    tables = [table for text in texts if text for table in _member_tables(text)]
     for one in boards:
         if unreachable([one], hostvars):
             endpoints = [table["peer"] for table in tables if table["id"] == one["id"]]
@@ -245,6 +245,11 @@ def _host(endpoint):
 def _names(board):
     """Return all names by which the user may call a board."""
     return (board["name"], board["host"], str(board["id"]))
+
+
+def _member_tables(text):
+    """Return the [[member]] tables of a raftpi.toml, which may begin with a byte order mark."""
+    return tomllib.loads(text.removeprefix("\ufeff")).get("member", [])
 
 
 def _document(output):

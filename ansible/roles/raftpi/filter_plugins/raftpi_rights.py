@@ -109,7 +109,7 @@ def _is_list_of_text(value):
 
 def _tokens(text):
     try:
-        tables = tomllib.loads(text).get("token", [])
+        tables = tomllib.loads(text.removeprefix("\ufeff")).get("token", [])
     except ValueError as error:
         raise ValueError(f"raftpi_web_tokens: the file is not valid TOML: {error}") from None
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
