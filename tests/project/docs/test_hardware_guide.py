@@ -13,11 +13,6 @@ from tests import ROOT
 GUIDE = (ROOT / "HARDWARE_SETUP.md").read_text(encoding="utf-8")
 
 
-def anchor(heading: str) -> str:
-    """The fragment that GitHub makes of a heading."""
-    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
-
-
 def test_the_led_settings_in_the_inventory_exist() -> None:
     known = {key.name for key in KEYS if key.section == "lamp"}
     found = re.findall(r"raftpi_lamp_settings: \{(.*)\}", GUIDE)

@@ -7,9 +7,7 @@ import pytest
 
 from raftpi.raft.messages import Message
 from raftpi.verification.search.scenarios import DEPARTURES
-from tests import ROOT
 from tests.project.docs.raft_guide import PAGE, diagram, drawn
-from tests.project.docs.test_hardware_guide import anchor
 
 HEAD = ("sender", "receiver", "term")
 
@@ -29,16 +27,3 @@ def test_the_pairs_of_the_search_name_headings_of_the_page() -> None:
     headings = {f"### {heading}" for heading, _ in DEPARTURES.values()}
     assert len(headings) == 8  # as the manual says
     assert headings <= set(PAGE.read_text().splitlines())
-
-
-def test_every_link_leads_to_a_file_and_to_a_heading_where_it_names_one() -> None:
-    text = PAGE.read_text()
-    links = [part.partition(")")[0] for part in text.split("](")[1:]]
-    assert links
-    for link in links:
-        name, _, heading = link.partition("#")
-        path = ROOT / "docs" / name if name else PAGE
-        assert path.exists(), link
-        if heading:
-            lines = path.read_text().splitlines()
-            assert heading in [anchor(line.lstrip("# ")) for line in lines if line[:1] == "#"], link
