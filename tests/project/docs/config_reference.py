@@ -73,7 +73,8 @@ This is the file of a cluster of three boards with encryption, a dashboard and a
 ```toml
 {EXAMPLE}```
 
-Only the `[[member]]` tables are required. Without `id` in `[node]`, a board takes the member \
+The `[[member]]` tables are required, and so is `keys` in `[security]` if other machines can \
+reach the node. Without `id` in `[node]`, a board takes the member \
 that has its host name. Numbers are whole numbers; paths and other texts stand in quotes.
 
 ## Check a file

@@ -22,7 +22,9 @@ from tests.support.waiting import WaitTimeout, wait_until
 PATIENCE_S = 90
 BLOCK = re.compile(r"(?:as `([\w.-]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
-REPEATABLE = re.compile(r"(raftpi (status|get|list|ttl|locks)|cat|mosquitto_sub|curl -sS -X PUT)\b")
+REPEATABLE = re.compile(
+    r"(raftpi (status|get|list|ttl|locks)|cat|tail|mosquitto_sub|curl -sS -X PUT)\b"
+)
 # The pages show this as the reader's home directory.
 SHOWN_HOME = "/home/anna"
 # What differs from run to run, in a line whose words are separated by one space.

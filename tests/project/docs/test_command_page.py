@@ -3,6 +3,7 @@
 import pytest
 
 from tests import ROOT
+from tests.project.docs.blocks import blocks
 from tests.project.docs.console import VARYING, Terminal
 
 
@@ -14,10 +15,12 @@ def with_interruption(command):
 
 
 @pytest.mark.slow
-def test_the_examples_print_what_the_page_shows(tmp_path, monkeypatch):
+def test_the_examples_print_what_the_page_shows(tmp_path_factory, monkeypatch):
     monkeypatch.setitem(VARYING, r'(?<="revision": )\d+', "N")
     # What a node has logged last depends on whether it leads.
     monkeypatch.setitem(VARYING, r"^[\d-]{10} [\d:,]{12} (INFO|WARNING) .*", "a line of the log")
     page = (ROOT / "docs/COMMAND.md").read_text(encoding="utf-8")
-    with Terminal(tmp_path) as terminal:
+    (preparation,) = blocks("docs/TUTORIAL.md", "console", "export RAFTPI_DIR")
+    with Terminal(tmp_path_factory.mktemp("home")) as terminal:
+        terminal.follow(f"```console\n{preparation}```\n")
         terminal.follow(page, with_interruption)

@@ -4,7 +4,9 @@ import ast
 import asyncio
 import os
 import re
+import subprocess
 import sys
+import textwrap
 from concurrent.futures import ThreadPoolExecutor, wait
 from unittest import mock
 
@@ -28,10 +30,13 @@ BLOCKS = {
     for page in PAGES
     for number, block in enumerate(blocks(page, "python"), start=1)
 }
-# tests/integration/firmware runs the block that imports raftpi_http, on MicroPython.
-RUN_HERE = [
-    name for name, code in BLOCKS.items() if code != RUN_BY_PYTEST and "raftpi_http" not in code
-]
+# tests/integration/firmware runs this block, on MicroPython.
+(FOR_MICROPYTHON,) = blocks("docs/MICROCONTROLLERS.md", "python")
+# test_tutorial_and_recipes.py runs this block, which ends only when it is killed.
+(THERMOSTAT,) = blocks("docs/RECIPES.md", "python", "is_stale")
+RUN_ELSEWHERE = (RUN_BY_PYTEST, FOR_MICROPYTHON, THERMOSTAT)
+RUN_HERE = [name for name, code in BLOCKS.items() if code not in RUN_ELSEWHERE]
+NEEDS_ASYNC_CLIENT = re.compile(r"^async (with|for) ", re.MULTILINE)
 PROGRAMS = {
     path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")
     for path in sorted((ROOT / "examples").glob("*/*"))
@@ -114,7 +119,7 @@ def test_the_block_runs(name, nodes, capsys) -> None:
     code = BLOCKS[name]
     nodes.reset()
     with Client(timeout_s=30) as client:
-        if re.search(r"^async (with|for) ", code, re.MULTILINE):
+        if NEEDS_ASYNC_CLIENT.search(code):
             asyncio.run(run_with_async_client(code))
         elif ENDLESS.search(code):
             run_until_all_lines_have_run(code, client)
@@ -124,6 +129,31 @@ def test_the_block_runs(name, nodes, capsys) -> None:
     for text, expected in PRINTED.items():
         assert text not in code or re.search(expected, printed)
     assert printed == API_OUTPUTS.get(code, printed)
+
+
+def as_program(code):
+    """Return a block with the `client` that its page assumes."""
+    if NEEDS_ASYNC_CLIENT.search(code):
+        head = "async def main(client: raftpi.client.AsyncClient):"
+        return f"import raftpi.client\n{head}\n{textwrap.indent(code, '    ')}"
+    return f"import raftpi.client\nclient = raftpi.client.Client()\n{code}"
+
+
+def test_the_types_of_all_blocks_are_right(tmp_path) -> None:
+    # The mistake shows that mypy sees the types of the client.
+    for name, code in (BLOCKS | {"mistake": 'client.get("key").text'}).items():
+        if code != FOR_MICROPYTHON:  # its client has no types
+            (tmp_path / (re.sub(r"\W", "_", name) + ".py")).write_text(as_program(code), "utf-8")
+    options = ["--config-file=", "--check-untyped-defs", "--follow-imports=silent"]
+    result = subprocess.run(
+        [sys.executable, "-m", "mypy", *options, "."],
+        cwd=tmp_path,
+        env=os.environ | {"MYPYPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+    )
+    errors = re.findall(r"^(\S+):\d+: error: .*\[(.*)\]$", result.stdout, re.MULTILINE)
+    assert errors == [("mistake.py", "union-attr")], result.stdout + result.stderr
 
 
 def test_no_block_is_overlooked() -> None:

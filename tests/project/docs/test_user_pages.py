@@ -219,4 +219,5 @@ def test_the_columns_and_fields_of_the_status_are_all_explained() -> None:
         applied_index=0, durable_index=0, **counts,
     )  # fmt: skip
     fields = status_document(status, highest_index=0, leader=None)
-    assert [name for name in fields if f"`{name}`" not in STATUS] == []
+    reference = PAGES["docs/REFERENCE.md"].split("### NodeStatus\n")[1].split("\n#")[0]
+    assert [name for name in fields if not re.search(f"`{name}[`:]", STATUS + reference)] == []
