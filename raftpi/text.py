@@ -62,14 +62,14 @@ class WithValue(Generic[ValueText]):
 
     @property
     def text(self) -> ValueText:
-        """The value as text, or None if the key was deleted. Raises DecodeError unless UTF-8."""
+        """The value as text. Raises DecodeError if it is not UTF-8."""
         try:
             return None if self.value is None else self.value.decode()  # type: ignore[return-value]
         except UnicodeDecodeError as error:
             raise DecodeError(f"the value of {self._owner()} is not UTF-8: {error}") from error
 
     def json(self, **options: Any) -> Any:
-        """Return the value parsed as JSON, or None if the key was deleted. Raises DecodeError.
+        """Return the value parsed as JSON. Raises DecodeError.
 
         `options` are those of `json.loads`.
         """

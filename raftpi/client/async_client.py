@@ -7,7 +7,7 @@ import builtins
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import suppress
 from os import PathLike
-from typing import TYPE_CHECKING, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
@@ -38,6 +38,7 @@ from raftpi.client.docstrings import docstrings_of
 from raftpi.client.io.async_pool import AsyncPool
 from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import AsyncElection, AsyncLease, AsyncLock, LeaseView, lease_id
+from raftpi.client.pickling import state_of
 from raftpi.client.watches import AsyncWatch
 from raftpi.command import Listing, Operation, Query
 from raftpi.coordination import (
@@ -92,6 +93,7 @@ class AsyncClient:
         self._timeout_us = timeout_in_us(timeout_s)
         self._pool = AsyncPool(addresses, client_key, self._timeout_us, connections)
         self._run = self._pool.run
+        self._connections = connections
 
     @property
     def key(self) -> "ClientKey | None":
@@ -100,6 +102,16 @@ class AsyncClient:
     @key.setter
     def key(self, key: "ClientKey | None") -> None:
         self._pool.key = key
+
+    def __getstate__(self) -> tuple[Any, ...]:
+        return state_of(self)
+
+    def __setstate__(self, state: tuple[Any, ...]) -> None:
+        endpoints, timeout_s, key, others = state
+        AsyncClient.__init__(
+            self, endpoints, timeout_s, key=key, connections=others["_connections"]
+        )
+        vars(self).update(others)
 
     @in_brackets
     def __repr__(self) -> str:
@@ -313,6 +325,9 @@ class AsyncClient:
         self, lease: LeaseView | int | None = None, *, key: Text | None = None
     ) -> LeaseState | None:
         return await self._run(lease_reads.describe_lease, lease, key, self._timeout_us)
+
+    async def expire_lease(self, lease: LeaseView | int) -> float | None:
+        return await self._run(lease_reads.expire_lease, lease, self._timeout_us)
 
     def lock(
         self,

@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from types import TracebackType
-from typing import overload
+from typing import Any, overload
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
@@ -39,6 +39,7 @@ from raftpi.client.core.watch_calls import WatchState
 from raftpi.client.io.pool import ConnectionPool
 from raftpi.client.lease_reads import TimeToLive
 from raftpi.client.locks import Election, Lease, LeaseView, Lock, lease_id
+from raftpi.client.pickling import state_of
 from raftpi.client.watches import Watch
 from raftpi.command import Listing, Operation, Query
 from raftpi.coordination import (
@@ -72,6 +73,9 @@ class Client:
     `key` and `value` as `bytes`, and decode them with `key_text`, `text` and `json()`.
     Writes take effect once, even if the client has to send them several times.
     Reads return the newest committed value, whichever node is asked (they are linearizable).
+
+    A client can be pickled, as `multiprocessing` does. The copy is a new client with the same
+    endpoints, timeout and key, so the pickled bytes contain the secret key.
 
     A call that fails raises one of these exceptions of `raftpi.errors`:
 
@@ -114,6 +118,14 @@ class Client:
     @key.setter
     def key(self, key: "ClientKey | None") -> None:
         self._pool.key = key
+
+    def __getstate__(self) -> tuple[Any, ...]:
+        return state_of(self)
+
+    def __setstate__(self, state: tuple[Any, ...]) -> None:
+        endpoints, timeout_s, key, others = state
+        Client.__init__(self, endpoints, timeout_s, key=key)
+        vars(self).update(others)
 
     @in_brackets
     def __repr__(self) -> str:
@@ -501,6 +513,21 @@ class Client:
         locks or 4 MiB of names), Timeout, Unavailable and UsageError.
         """
         return self._run(lease_reads.describe_lease, lease, key, self._timeout_us)
+
+    def expire_lease(self, lease: LeaseView | int) -> float | None:
+        """Let a lease of any program expire, and return in how many seconds it ends at the latest.
+
+        This frees a stuck lock safely. The cluster refuses further renewals, so the holder loses
+        the lock before it passes on. The keys of the lease are deleted too. A new leader counts the
+        whole time to live anew. The result is None if the time could not be read, as with a client
+        key that may not read all keys.
+
+        `lease`: a lease or its id, such as `LockState.lease`.
+
+        Raises LeaseLost if there is no such lease, PermissionDenied unless all its keys and locks
+        may be written, Refused, Timeout (it may have taken effect), Unavailable and UsageError.
+        """
+        return self._run(lease_reads.expire_lease, lease, self._timeout_us)
 
     def lock(
         self,

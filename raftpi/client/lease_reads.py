@@ -1,17 +1,17 @@
-"""Reading a lease, and the time to live of a key. Nothing is written to the log.
+"""Calls for the lease or the time to live of any program: reading it, and letting it expire.
 
 The functions are calls as `caller.py` describes them.
 """
 
 from raftpi.client.core.caller import Caller, Steps
-from raftpi.client.core.lease_calls import leader_name
+from raftpi.client.core.lease_calls import leader_name, run_command
 from raftpi.client.core.retries import ReadCall
 from raftpi.client.locks import LeaseView
-from raftpi.coordination import DescribeLease, LeaseState, unpack_lease_state
-from raftpi.errors import Refused, UsageError
+from raftpi.coordination import DescribeLease, EndLease, LeaseState, NoLease, unpack_lease_state
+from raftpi.errors import LeaseLost, Refused, Timeout, Unavailable, UsageError
 from raftpi.formats.fixed_texts import UNKNOWN_QUERY
 from raftpi.frozen import frozen_dataclass
-from raftpi.text import Text, to_bytes
+from raftpi.text import Text, to_bytes, whole_number
 
 
 @frozen_dataclass(kw_only=True)
@@ -49,6 +49,20 @@ def describe_lease(
         query = DescribeLease(lease=number, with_names=True)
     state = yield from _ask(caller, query, timeout_us)
     return state if state is not None and state.id else None
+
+
+def expire_lease(caller: Caller, lease: LeaseView | int, timeout_us: int) -> Steps[float | None]:
+    """Stop the renewals of a lease, and return its seconds left. See `Client.expire_lease`."""
+    number = whole_number(lease.id if isinstance(lease, LeaseView) else lease, "id of the lease")
+    until_us = caller.now_us() + timeout_us
+    result = yield from run_command(caller, EndLease(lease=number, by_owner=False), timeout_us)
+    if isinstance(result, NoLease):
+        raise LeaseLost(f"there is no lease {number}, or it has ended")
+    try:
+        state = yield from _ask(caller, DescribeLease(lease=number), until_us - caller.now_us())
+    except (Refused, Timeout, Unavailable):  # these would deny that the command has taken effect
+        return None
+    return state.left_s if state else 0.0
 
 
 def _ask(caller: Caller, query: DescribeLease, timeout_us: int) -> Steps[LeaseState | None]:

@@ -19,6 +19,7 @@ from raftpi.client.core.lock_holder import LockHolder, NewMutex, Workers
 from raftpi.client.core.watch_calls import WatchEvent, WatchState
 from raftpi.client.docstrings import docstrings_of
 from raftpi.client.io.pool_owners import AsyncPoolOwner, PoolOwner
+from raftpi.client.pickling import NotPicklable
 from raftpi.client.watches import AsyncWatch, Watch
 from raftpi.coordination import LockIsHeld, LockState
 from raftpi.errors import LeaseLost, LockLost, UsageError
@@ -62,7 +63,7 @@ class Leader(WithValue[str]):
 # --- leases -----------------------------------------------------------------------------------
 
 
-class LeaseView:
+class LeaseView(NotPicklable):
     """What is common to `Lease` and `AsyncLease`.
 
     `id` is for `put(..., lease=...)`. `ttl_s` is the time to live, which may be longer than
@@ -250,7 +251,7 @@ async def _await_lost(
 # --- locks ------------------------------------------------------------------------------------
 
 
-class LockView(WithLockName):
+class LockView(WithLockName, NotPicklable):
     """What is common to `Lock` and `AsyncLock`."""
 
     def __init__(
@@ -511,7 +512,7 @@ class _AsyncElectionClient(AsyncPoolOwner, Protocol):
     def watch_locks(self, prefix: Text, *, after: int, exact: bool) -> AsyncWatch: ...
 
 
-class ElectionView:
+class ElectionView(NotPicklable):
     """What is common to `Election` and `AsyncElection`."""
 
     def __init__(self, name: Text, ttl_s: float) -> None:

@@ -10,10 +10,11 @@ from raftpi.client.core.debugging import in_brackets, shown_name
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event, start
 from raftpi.client.docstrings import docstrings_of
 from raftpi.client.io.pool_owners import AsyncPoolOwner, PoolOwner
+from raftpi.client.pickling import NotPicklable
 from raftpi.transport.client_protocol import WATCH_LOCKS
 
 
-class Watch:
+class Watch(NotPicklable):
     """The changes that `Client.watch` returns, as an iterator of `WatchEvent`.
 
     If several threads read the same watch, each event goes to one of them. While nobody waits for
@@ -67,7 +68,7 @@ class Watch:
 
 
 @docstrings_of(Watch)
-class AsyncWatch:
+class AsyncWatch(NotPicklable):
     """The changes that `AsyncClient.watch` returns, as an asynchronous iterator of `WatchEvent`.
 
         async for event in client.watch("room/"):

@@ -70,6 +70,10 @@ class CheckedClient:
         await self._check_lease(lease)
         await self._client.renew(lease)
 
+    async def expire_lease(self, lease: int) -> float | None:
+        await self._check_lease(lease)
+        return await self._client.expire_lease(lease)
+
     async def _check_lease(self, lease: int) -> None:
         """Raise PermissionDenied unless all keys and locks of the lease may be written."""
         rights = self._rights

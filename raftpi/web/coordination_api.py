@@ -32,6 +32,7 @@ from raftpi.web.conditions import refuse_condition_names
 from raftpi.web.endpoint import (
     COUNT,
     LEASE,
+    NUMBER,
     REVISION,
     TEXT,
     ApiOperation,
@@ -103,6 +104,16 @@ async def end(request: Request) -> Response:
     result = await run_command(request, EndLease(lease=_lease_in_path(request)))
     assert isinstance(result, Changed)
     return JsonResponse(changed_document(result))
+
+
+@calls_cluster
+async def expire(request: Request) -> Response:
+    """Refuse further renewals of a lease, and say when it ends."""
+    try:
+        left_s = await client_of(request).expire_lease(_lease_in_path(request))
+    except LeaseLost as error:
+        raise Problem(404, NO_LEASE, "failed") from error
+    return JsonResponse({"outcome": "committed", "left_s": left_s})
 
 
 def _lease_in_path(request: Request) -> int:
@@ -239,8 +250,19 @@ ENDPOINTS = (
         handler=end,
         outlives_client=True,
         allows_limited=True,
-        summary="End a lease at once, with its keys and locks. Only its owner may do this",
+        summary="End your own lease at once, with its keys and locks. If it is another program's, "
+        "a lock can have two holders: use POST /v1/leases/{lease}/expire for that",
         response=CHANGED,
+        errors=(400, 404, 504),
+    ),
+    ApiOperation(
+        method="POST",
+        path="/v1/leases/{lease}/expire",
+        handler=expire,
+        allows_limited=True,
+        summary="Free a stuck lock safely: refuse further renewals of its lease, which then ends "
+        "with its keys and locks within `left_s` seconds, unless the leader changes",
+        response=object_schema(outcome={"const": "committed"}, left_s=nullable(NUMBER)),
         errors=(400, 404, 504),
     ),
     ApiOperation(

@@ -31,11 +31,13 @@ from raftpi.coordination import (
     Changed,
     ClientCommand,
     DescribeLease,
+    EndLease,
     ExpireLeases,
     ExtendedResult,
     LeaderCommand,
     LeaseState,
     LockState,
+    NoLease,
     RaiseLevel,
     StateRead,
     Watch,
@@ -154,6 +156,11 @@ class FakeClient:
         if state is None or not state.id:
             return state and TimeToLive(ttl_s=None, left_s=None)
         return TimeToLive(ttl_s=state.ttl_s, left_s=state.ttl_s / 4)
+
+    async def expire_lease(self, lease: int) -> float:
+        if await self.submit_command(EndLease(lease=lease, by_owner=False)) == NoLease():
+            raise LeaseLost("no lease")
+        return 2.5
 
     async def describe_lease(self, lease: int) -> LeaseState | None:
         self._fail()

@@ -66,6 +66,12 @@ def add_locks(commands: Commands) -> None:
         "prefix", metavar="PREFIX", nargs="?", default="", help="only locks that start with PREFIX"
     )
     locks.add_argument(
+        "--free",
+        metavar="NAME",
+        help="free a stuck lock safely: its holder cannot renew its lease any more, and the lock "
+        "passes on when the time to live is over. The other locks and keys of that lease end too",
+    )
+    locks.add_argument(
         "--end-pause",
         action="store_true",
         help="after a restore or recovery: grant locks now. Stop all programs first that may still "

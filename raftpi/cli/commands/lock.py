@@ -11,7 +11,7 @@ from raftpi.cli.connection import connect
 from raftpi.cli.guard.guard_processes import CANNOT_RUN
 from raftpi.cli.guard.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import columns, print_json, print_line, print_note, shown, shown_lock_pause
-from raftpi.errors import LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
+from raftpi.errors import LeaseLost, LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -147,6 +147,8 @@ def _run_program(held: "Lock", program: list[str], guard: Guard) -> int:
 
 def locks(arguments: "Namespace") -> int:
     """Print the locks that somebody holds or waits for."""
+    if arguments.free is not None:
+        return _free(arguments)
     if arguments.end_pause:
         return _end_pause(arguments)
     with connect(arguments) as client:
@@ -165,6 +167,31 @@ def locks(arguments: "Namespace") -> int:
         rows.append((shown(state.name), *holder, str(state.waiting_count)))
     for line in columns(rows, rights=frozenset({2, 3})):
         print_line(line)
+    return 0
+
+
+def _free(arguments: "Namespace") -> int:
+    from raftpi.formats.units import shown_duration
+
+    name = os.fsencode(arguments.free)
+    if not name or arguments.prefix or arguments.end_pause:
+        raise UsageError("--free takes the name of one lock, and neither PREFIX nor --end-pause")
+    with connect(arguments) as client:
+        lease = next((state.lease for state in client.locks(name) if state.name == name), 0)
+        if not lease:
+            raise Refused(f"nobody holds the lock {shown(name)}")
+        try:
+            left_s = client.expire_lease(lease)
+        except LeaseLost as error:
+            reason = _pause(client) or "its holder has just lost it"
+            raise Refused(f"did not free the lock {shown(name)}: {reason}") from error
+    if arguments.json:
+        print_json({"lease": lease, "left_s": left_s})
+    else:
+        left = "its time to live" if left_s is None else shown_duration(int(left_s * 1_000_000))
+        print_line(
+            f"the lock {shown(name)} cannot be renewed any more, and passes on within {left}"
+        )
     return 0
 
 

@@ -361,6 +361,9 @@ class _NotLeader(Unavailable):
         super().__init__(f"{name} cannot do it now: {reply.reason}")
         self.reply = reply
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return Unavailable, self.args  # pickle would call the constructor with the message alone
+
 
 def _ask(
     caller: Caller,

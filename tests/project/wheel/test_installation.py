@@ -114,7 +114,9 @@ def test_mypy_finds_the_types_of_the_library(programs: Path, tmp_path: Path) -> 
         "    entry = client.get(command.key)\n"
         "    return client.put(command.key, command.value) if entry is None else entry.revision\n\n"
         "def forget(client: Client) -> str:\n"
-        '    return client.delete("temperature")\n'
+        '    return client.delete("temperature")\n\n'
+        "def count(client: Client) -> str:\n"
+        '    return client.update("a", lambda entry: entry or "1").text\n'
     )
     command = [sys.executable, "-m", "mypy", "--strict", "--disallow-any-expr"]
     command += ["--python-executable", str(programs / "python")]

@@ -220,3 +220,13 @@ def test_locks_are_listed(client: FakeClient, run: Run) -> None:
     code, out, _ = run("locks", "heat", "--json")
     [document] = json.loads(out)["locks"]
     assert (document["name"], document["value"], document["token"]) == ("heater", "pi2", 57)
+
+
+def test_free_lets_the_lease_of_exactly_this_lock_expire(client: FakeClient, run: Run) -> None:
+    client.lock_states = [LockState(name=b"heater", revision=57, token=57, lease=56)]
+    client.expire_lease = {56: 7.5}.__getitem__
+    assert run("locks", "--free", "heater")[1].endswith("passes on within 7.5 s\n")
+    assert json.loads(run("locks", "--free", "heater", "--json")[1]) == {"lease": 56, "left_s": 7.5}
+    assert run("locks", "--free", "heat") == (1, "", "raftpi: nobody holds the lock heat\n")
+    for words in (("",), ("heater", "h"), ("heater", "--end-pause")):
+        assert run("locks", "--free", *words)[0] == 2

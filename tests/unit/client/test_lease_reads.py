@@ -1,10 +1,10 @@
-"""`ttl` and `describe_lease`."""
+"""`ttl`, `describe_lease` and `expire_lease`."""
 
 import pytest
 
 from raftpi.client import LeaseState, TimeToLive
 from raftpi.coordination import DescribeLease
-from raftpi.errors import Refused, UsageError
+from raftpi.errors import LeaseLost, Refused, UsageError
 from raftpi.transport.client_protocol import QueryRequest, RejectedReply
 
 
@@ -53,3 +53,24 @@ def test_an_older_node_is_named_and_the_next_call_finds_the_leader(cluster, clie
         client.ttl("a")
     cluster.leader = 2
     assert client.ttl("a") is None
+
+
+def test_an_expiring_lease_keeps_its_lock_but_is_not_renewed(cluster, client):
+    client.lock("heater", 60).acquire()
+    (held,) = client.locks()
+    assert client.expire_lease(held.lease) == client.expire_lease(held.lease) == 15
+    assert client.locks() == [held]
+    assert not cluster.machine.is_renewable(held.lease)
+    with pytest.raises(LeaseLost, match="there is no lease 999"):
+        client.expire_lease(999)
+
+
+def test_a_lease_expires_also_if_its_time_cannot_be_read(cluster, client):
+    def refuse(node, request):
+        reply = RejectedReply(request_id=request.request_id, reason="no right")
+        return reply if isinstance(request, QueryRequest) else None
+
+    lease = client.lease(60)
+    cluster.nodes[1].script = refuse
+    assert client.expire_lease(lease=lease) is None
+    assert not cluster.machine.is_renewable(lease.id)

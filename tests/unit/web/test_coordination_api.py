@@ -153,10 +153,12 @@ def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestCl
     assert http.post("/v1/transaction", json=key).status_code == 200
     assert http.post("/v1/leases/11/renew").json() == {"outcome": "renewed"}
     assert cluster.client.renewed == [11]
+    assert http.post("/v1/leases/11/expire").json() == {"outcome": "committed", "left_s": 2.5}
     assert http.delete("/v1/leases/11").json()["count"] == 1
     assert http.get("/v1/kv/boards/pi1").status_code == 404
     for gone in (
         http.post("/v1/leases/11/renew"),
+        http.post("/v1/leases/11/expire"),
         http.delete("/v1/leases/11"),
         http.post("/v1/locks/heater", json={"lease": 11}),
         http.post("/v1/transaction", json=key),

@@ -106,6 +106,12 @@ ROUTES = {
         (f"/v1/leases/{MIXED_LEASE}/renew", None, WRITE_ALL),
         (f"/v1/leases/{EMPTY_LEASE}/renew", None, WRITE_ANYWHERE),
     ],
+    "POST /v1/leases/{lease}/expire": [
+        (f"/v1/leases/{KEY_LEASE}/expire", None, WRITE),
+        (f"/v1/leases/{LOCK_LEASE}/expire", None, WRITE),
+        (f"/v1/leases/{MIXED_LEASE}/expire", None, WRITE_ALL),
+        (f"/v1/leases/{EMPTY_LEASE}/expire", None, WRITE_ANYWHERE),
+    ],
     "DELETE /v1/leases/{lease}": [
         (f"/v1/leases/{KEY_LEASE}", None, WRITE),
         (f"/v1/leases/{LOCK_LEASE}", None, WRITE),
@@ -243,7 +249,11 @@ def test_a_lease_that_cannot_be_described_is_not_used(
     async def scenario() -> None:
         gateway = filled(tmp_path)
         before = gateway.client.index
-        for request in (f"DELETE /v1/leases/{lease}", f"POST /v1/leases/{lease}/renew"):
+        for request in (
+            f"DELETE /v1/leases/{lease}",
+            f"POST /v1/leases/{lease}/renew",
+            f"POST /v1/leases/{lease}/expire",
+        ):
             gateway.client.failure = failure
             assert (await gateway.ask("writer", request)).status == status
         assert (gateway.client.index, gateway.client.renewed) == (before, [])
