@@ -92,7 +92,7 @@ class AsyncClient:
         addresses, client_key = endpoints_and_key(endpoints, key)
         self._timeout_us = timeout_in_us(timeout_s)
         self._pool = AsyncPool(addresses, client_key, self._timeout_us, connections)
-        self._run = self._pool.run
+        self._run = self._pool.run_in_turn
         self._connections = connections
 
     @property
@@ -232,14 +232,14 @@ class AsyncClient:
         lease: LeaseView | int | None = None,
         timeout_s: float | None = None,
     ) -> Entry | None:
-        return await self._run(
-            update_calls.update,
+        update = update_calls.Update(
             to_bytes(key, "key"),
             function,
             lease_id(lease, ttl_s),
             0 if ttl_s is None else ttl_in_us(ttl_s),
             self._in_us(timeout_s),
         )
+        return await self._pool.update(update)
 
     async def submit(
         self,
@@ -314,7 +314,7 @@ class AsyncClient:
         return await self._run(lease_calls.run_command, command, timeout_us, on_pending)
 
     async def renew(self, lease: int) -> None:
-        await self._run(lease_calls.renew, lease, self._timeout_us)
+        await self._pool.run(lease_calls.renew, lease, self._timeout_us)
 
     def lease(
         self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None
@@ -357,7 +357,7 @@ class AsyncClient:
         silence_s: float | None = None,
         others_s: float | None = None,
     ) -> builtins.list[NodeStatus | Offline]:
-        return await self._run(
+        return await self._pool.run(
             cluster_calls.survey,
             self._in_us(timeout_s),
             wait_in_us(silence_s),
@@ -365,12 +365,12 @@ class AsyncClient:
         )
 
     async def status(self, *, timeout_s: float | None = None) -> builtins.list[NodeStatus]:
-        return await self._run(cluster_calls.status, self._in_us(timeout_s))
+        return await self._pool.run(cluster_calls.status, self._in_us(timeout_s))
 
     async def timeline(
         self, index: int, *, timeout_s: float | None = None
     ) -> tuple[EntryTimes, ...]:
-        return await self._run(cluster_calls.timeline, index, self._in_us(timeout_s))
+        return await self._pool.run(cluster_calls.timeline, index, self._in_us(timeout_s))
 
     async def members(self) -> builtins.list[Address]:
         return await self._run(cluster_calls.members, self._timeout_us)

@@ -108,7 +108,7 @@ class Client:
         addresses, client_key = endpoints_and_key(endpoints, key)
         self._timeout_us = timeout_in_us(timeout_s)
         self._pool = ConnectionPool(addresses, client_key, self._timeout_us)
-        self._run = self._pool.run
+        self._run = self._pool.run_in_turn
 
     @property
     def key(self) -> "ClientKey | None":
@@ -330,14 +330,14 @@ class Client:
         Raises Timeout (the last value may be written, and no other is tried), Unavailable (also if
         others were always faster), Refused, LeaseLost and UsageError.
         """
-        return self._run(
-            update_calls.update,
+        update = update_calls.Update(
             to_bytes(key, "key"),
             function,
             lease_id(lease, ttl_s),
             0 if ttl_s is None else ttl_in_us(ttl_s),
             self._in_us(timeout_s),
         )
+        return self._pool.update(update)
 
     def submit(
         self,
@@ -479,7 +479,7 @@ class Client:
         Raises LeaseLost if the lease has ended or must not be renewed any more, Timeout,
         Unavailable and UsageError.
         """
-        self._run(lease_calls.renew, lease, self._timeout_us)
+        self._pool.run(lease_calls.renew, lease, self._timeout_us)
 
     def lease(self, ttl_s: float, *, on_lost: Callable[[LeaseLost], object] | None = None) -> Lease:
         """Grant a lease, and renew it in the background until it is closed.
@@ -599,7 +599,7 @@ class Client:
         If no node answers, the result has an `Offline` with id 0 for each endpoint that was given
         to the client. Raises UsageError.
         """
-        return self._run(
+        return self._pool.run(
             cluster_calls.survey,
             self._in_us(timeout_s),
             wait_in_us(silence_s),
@@ -613,7 +613,7 @@ class Client:
 
         The result is empty if no node answers; `survey` also names those. Raises UsageError.
         """
-        return self._run(cluster_calls.status, self._in_us(timeout_s))
+        return self._pool.run(cluster_calls.status, self._in_us(timeout_s))
 
     def timeline(self, index: int, *, timeout_s: float | None = None) -> tuple[EntryTimes, ...]:
         """Return when each node received, synced, committed and applied log entry `index`.
@@ -624,7 +624,7 @@ class Client:
         microseconds before this call returned; the clocks of the nodes are not compared. A node
         remembers only its last few hundred batches of entries. Raises UsageError.
         """
-        return self._run(cluster_calls.timeline, index, self._in_us(timeout_s))
+        return self._pool.run(cluster_calls.timeline, index, self._in_us(timeout_s))
 
     def members(self) -> builtins.list[Address]:
         """Return all members, sorted by id, with their names and endpoints.

@@ -7,6 +7,7 @@ or task has a lock in `lock_holder.py`.
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import nullcontext, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
 from raftpi.client.arguments import acquire_limit_us, ttl_in_us, wait_in_us
@@ -386,17 +387,16 @@ class Lock(LockView):
     def _acquire(self, *, enters: bool, limit_us: int | None = None) -> bool:
         pool, workers = self._pool, self._pool.workers()
         leases = pool.renewed_leases()
+        abandon = partial(self._holder.abandon, leases, workers, leaves=enters)
         try:
-            return pool.run(
-                self._holder.acquire,
-                leases,
-                workers,
-                pool.timeout_us,
-                enters=enters,
-                limit_us=limit_us,
+            return pool.run_or_undo(
+                lambda caller: self._holder.acquire(
+                    caller, leases, workers, pool.timeout_us, enters=enters, limit_us=limit_us
+                ),
+                undo=lambda is_acquired: abandon() if is_acquired else None,
             )
         except (KeyboardInterrupt, SystemExit):
-            self._holder.abandon(leases, workers, leaves=enters)
+            abandon()
             raise
 
     def _release(self, *, leaves: bool) -> None:

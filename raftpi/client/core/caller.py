@@ -74,6 +74,13 @@ def is_for_call(event: CallEvent, streams: Streams) -> bool:
     return True
 
 
+def request_id_of(event: CallEvent) -> int:
+    """Return the request that an event belongs to, or 0 if it concerns all calls."""
+    if isinstance(event, ReplyReceived) and event.reply is not None:
+        return event.reply.request_id
+    return event.request_id if isinstance(event, RequestSent) else 0
+
+
 class Caller(ABC):
     """Makes one call at a time, and remembers for the next one what it has learned.
 

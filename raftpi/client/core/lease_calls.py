@@ -15,7 +15,7 @@ from raftpi.client.core.debugging import debug
 from raftpi.client.core.key_value_calls import PAGE_COUNT, commit, list_page
 from raftpi.client.core.lease_rules import LeaseTrust, LockClaim
 from raftpi.client.core.retries import PlainCall
-from raftpi.client.core.watch_calls import WatchState, next_event
+from raftpi.client.core.watch_calls import WatchState, next_event, read_locks
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
     Changed,
@@ -502,6 +502,9 @@ def acquire(
     """
     until_us, answer_us = caller.deadline_us(wait_us), caller.deadline_us(timeout_us)
     readable = name.decode(errors="backslashreplace")
+    taken = f"somebody else holds the lock {readable}"
+    if wait_us == 0 and (yield from _is_taken(caller, name, answer_us)):
+        raise LockTaken(taken)
     while True:
         trust = leases.reuse(ttl_us, caller.now_us())
         if trust is None:
@@ -531,9 +534,20 @@ def acquire(
         if is_late:
             # Not in the background: meanwhile it could get the lock, and others would see that.
             yield from release(caller, leases, claim, ttl_us, timeout_us)
-            raise LockTaken(f"somebody else holds the lock {readable}")
+            raise LockTaken(taken)
         # The lease has ended, and the place in the queue is lost, too. Another one begins.
         answer_us = max(answer_us, until_us)
+
+
+def _is_taken(caller: Caller, name: bytes, until_us: int) -> Steps[bool]:
+    """Return True if the lock has a holder. Unlike a request for it, this writes no log entry."""
+    try:
+        locks = yield from read_locks(caller, name, until_us - caller.now_us(), exact=True)
+    except (Refused, Timeout):
+        if caller.now_us() >= until_us:
+            raise
+        return False  # the request decides, and names the better reason
+    return any(lock.token for lock in locks)
 
 
 def _wait_for_grant(caller: Caller, claim: LockClaim, until_us: int) -> Steps[None]:

@@ -1,17 +1,18 @@
 """`update`: read a key, compute its new value, and write that if the key is still the same.
 
-The function here is a call as `caller.py` describes them.
+The functions are calls as `caller.py` describes them. The pools make them one after the other, so
+that no connection is in use while the function of the program runs.
 """
 
 import inspect
 from collections.abc import Callable
-from itertools import count
 
 from raftpi.client.core import key_value_calls, lease_calls
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.debugging import debug
 from raftpi.client.core.key_value_calls import Entry
 from raftpi.errors import Timeout, Unavailable, UsageError
+from raftpi.system import clock
 from raftpi.text import Text, to_bytes
 
 UpdateFunction = Callable[[Entry | None], Text | Entry | None]
@@ -20,43 +21,88 @@ UpdateFunction = Callable[[Entry | None], Text | Entry | None]
 WRITING_PERCENT = 90
 # Pauses double, up to this part of the timeout: a writer that has often lost needs more chances.
 LONGEST_PAUSE_PERCENT = 20
+EARLIER_UPDATES = "this client's earlier updates of the key"
 
 
-def update(
-    caller: Caller, key: bytes, function: UpdateFunction, lease: int, ttl_us: int, timeout_us: int
-) -> Steps[Entry | None]:
-    """See `Client.update`. Only a write whose condition has failed is followed by another."""
-    if not callable(function) or inspect.iscoroutinefunction(function):
-        raise UsageError(f"update needs a function without `async`, not {function!r}")
-    until_us = caller.deadline_us(timeout_us)
-    last_write_us = caller.deadline_us(timeout_us * WRITING_PERCENT // 100)
-    for lost_count in count():
-        began_us = caller.now_us()
-        try:
-            entry = yield from key_value_calls.get(caller, key, until_us - began_us)
-        except Timeout as error:  # to the program, Timeout would mean that it may be written
-            raise Unavailable(str(error)) from error
-        result = function(entry)
-        if result is entry:
-            return entry
+class Update:
+    """One call of `Client.update`. `entry` is what was last read or written."""
+
+    def __init__(
+        self, key: bytes, function: UpdateFunction, lease: int, ttl_us: int, timeout_us: int
+    ) -> None:
+        """Let the timeout begin. Raises UsageError."""
+        if not callable(function) or inspect.iscoroutinefunction(function):
+            raise UsageError(f"update needs a function without `async`, not {function!r}")
+        self.key, self.lease, self.ttl_us, self.timeout_us = key, lease, ttl_us, timeout_us
+        self.entry: Entry | None = None
+        self.value = b""
+        self.has_waited = False
+        self.lost_count = 0
+        self.attempt_began_us = now_us = clock.now_us()
+        self.last_write_us = now_us + timeout_us * WRITING_PERCENT // 100
+        self._until_us = now_us + timeout_us
+        self._function = function
+
+    def left_us(self) -> int:
+        """Return what is left of the timeout."""
+        return max(0, self._until_us - clock.now_us())
+
+    def compute(self, is_closing: Callable[[], bool]) -> bool:
+        """Run the function of the program. Return whether there is a `value` to write."""
+        result = self._function(self.entry)
+        if result is self.entry:
+            return False
         if result is None or isinstance(result, Entry):
             raise UsageError("the function must return the new value, or its argument to keep it")
-        value = to_bytes(result, "value")
-        if caller.now_us() >= last_write_us:
-            break
-        old, left_us = entry.revision if entry else 0, until_us - caller.now_us()
-        if lease or ttl_us:
-            revision = yield from lease_calls.put(caller, key, value, old, lease, ttl_us, left_us)
-        else:
-            revision = yield from key_value_calls.put(caller, key, value, old, left_us)
-        if revision:
-            return Entry(key=key, value=value, revision=revision)
-        debug("retries", "trying again: another writer has changed the key")
-        # In units of one attempt, so that it fits a cable as well as Wi-Fi and slow disks.
-        doubled_us = (caller.now_us() - began_us) << (lost_count + 1)
-        longest_us = min(doubled_us, timeout_us * LONGEST_PAUSE_PERCENT // 100)
-        next_us = min(caller.deadline_us(caller.random.randint(0, longest_us)), last_write_us)
-        while caller.now_us() < next_us and not caller.is_closing():
-            yield next_us
-    why = f"other writers were faster {lost_count} times" if lost_count else "no time was left"
-    raise Unavailable(f"not updated within {timeout_us / 1_000_000:g} s: {why}")
+        self.value = to_bytes(result, "value")
+        self.check(is_closing)
+        return True
+
+    def check(self, is_closing: Callable[[], bool]) -> None:
+        """Raise Unavailable if no write may begin any more."""
+        if is_closing():
+            raise Unavailable("the client was closed")
+        if clock.now_us() >= self.last_write_us:
+            raise self.failure("no time was left")
+
+    def failure(self, why: str) -> Unavailable:
+        """Return the error for an update whose time is over, with the contention before that."""
+        if self.lost_count:
+            why = f"other writers were faster {self.lost_count} times, and then {why}"
+        elif self.has_waited:
+            why = f"it has waited for {EARLIER_UPDATES}, and then {why}"
+        return Unavailable(f"not updated within {self.timeout_us / 1_000_000:g} s: {why}")
+
+
+def read(caller: Caller, update: Update, timeout_us: int) -> Steps[None]:
+    """Begin an attempt."""
+    update.attempt_began_us = caller.now_us()
+    try:
+        update.entry = yield from key_value_calls.get(caller, update.key, timeout_us)
+    except Timeout as error:  # to the program, Timeout would mean that it may be written
+        raise update.failure("the leader did not answer a read in time") from error
+
+
+def write(caller: Caller, update: Update, timeout_us: int) -> Steps[bool]:
+    """Write the value. Return False if the key has changed: only then may another write follow."""
+    key, value, old = update.key, update.value, update.entry.revision if update.entry else 0
+    if update.lease or update.ttl_us:
+        steps = lease_calls.put(caller, key, value, old, update.lease, update.ttl_us, timeout_us)
+    else:
+        steps = key_value_calls.put(caller, key, value, old, timeout_us)
+    if revision := (yield from steps):
+        update.entry = Entry(key=key, value=value, revision=revision)
+    return revision > 0
+
+
+def pause(caller: Caller, update: Update) -> Steps[None]:
+    """Wait for a random time before the next attempt. Raises Unavailable if there is none."""
+    debug("retries", "trying again: another writer has changed the key")
+    update.lost_count += 1
+    # In units of one attempt, so that it fits a cable as well as Wi-Fi and slow disks.
+    doubled_us = (caller.now_us() - update.attempt_began_us) << update.lost_count
+    longest_us = min(doubled_us, update.timeout_us * LONGEST_PAUSE_PERCENT // 100)
+    next_us = min(caller.deadline_us(caller.random.randint(0, longest_us)), update.last_write_us)
+    while caller.now_us() < next_us and not caller.is_closing():
+        yield next_us
+    update.check(caller.is_closing)

@@ -10,17 +10,16 @@ from raftpi.client.core.caller import (
     Caller,
     CallEvent,
     OnPending,
-    ReplyReceived,
     Steps,
     T,
     call_event,
     is_for_call,
+    request_id_of,
 )
 from raftpi.client.core.connection_events import (
     AsyncConnections,
     ConnectionEvent,
     MeasuredConnections,
-    RequestSent,
 )
 from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.retries import ClientCall
@@ -82,12 +81,7 @@ class SharedConnections:
         if not is_for_call(event, self.streams):
             self.end_streams()
             return
-        request_id = 0
-        if isinstance(event, RequestSent):
-            request_id = event.request_id
-        elif isinstance(event, ReplyReceived) and event.reply is not None:
-            request_id = event.reply.request_id
-        if request_id:
+        if request_id := request_id_of(event):
             caller = self._callers.get(request_id)
             if caller is not None:  # else a late reply to a call that has ended
                 caller.receive(event)

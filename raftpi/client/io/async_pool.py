@@ -4,26 +4,34 @@ import asyncio
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
 
 from raftpi.client.arguments import (
     function_or_none,
 )
-from raftpi.client.core import lease_calls
+from raftpi.client.core import lease_calls, update_calls
 from raftpi.client.core.abandoned_writes import AbandonedWrites
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.connection_events import AsyncConnections
+from raftpi.client.core.key_value_calls import Entry
 from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
+from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
+from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchState
 from raftpi.client.io.added_nodes import added_nodes
 from raftpi.client.io.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
 from raftpi.errors import UsageError
+from raftpi.system import clock
 
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
+
+# How many calls of `run_in_turn` are under way at a time. Each needs a session, of which a cluster
+# stores 4,096, and a node drops replies when 1,000 wait for one connection.
+CALL_COUNT = 256
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -52,6 +60,8 @@ class AsyncPool:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._idle: list[AsyncCaller] = []
         self._busy: set[AsyncCaller] = set()
+        self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
+        self._updates = Turns(1, EARLIER_UPDATES)
         self.is_closed = False
         self._latest = LatestCluster(lambda: added_nodes(key))
         self._abandoned = AbandonedWrites()
@@ -65,6 +75,8 @@ class AsyncPool:
     async def close(self) -> None:
         """See `AsyncClient.close`."""
         self.is_closed = True
+        self._calls.admit_all()
+        self._updates.admit_all()
         background = [one for one in (self._watch_caller, self._lease_caller) if one is not None]
         for caller in (*self._busy, *background):
             caller.wake()
@@ -115,6 +127,48 @@ class AsyncPool:
         finally:
             self._busy.remove(caller)
             self._idle.append(caller)
+
+    async def run_in_turn(
+        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """See `ConnectionPool.run_in_turn`."""
+        arguments: Any = list(args)
+        self._calls.join(turn := Turn(b"", object()))
+        try:
+            if not turn.is_due:
+                at = timeout_position(call)
+                arguments[at] = await self._wait(self._calls, turn, arguments[at])
+            return await self.run(call, *arguments, **kwargs)
+        finally:
+            self._calls.leave(turn)
+
+    async def update(self, update: Update) -> Entry | None:
+        """See `Client.update`."""
+        self._updates.join(turn := Turn(update.key, object()))
+        try:
+            if not turn.is_due:
+                update.has_waited = True
+                await self._wait(self._updates, turn, update.timeout_us)
+            while True:
+                await self.run_in_turn(update_calls.read, update, update.left_us())
+                if not update.compute(lambda: self.is_closed):
+                    return update.entry
+                if await self.run_in_turn(update_calls.write, update, update.left_us()):
+                    return update.entry
+                await self.run(update_calls.pause, update)
+        finally:
+            self._updates.leave(turn)
+
+    async def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> int:
+        """Wait for a turn, and return what is left of the timeout. Raises Unavailable."""
+        self._connect()
+        until_us, is_due = clock.now_us() + timeout_us, asyncio.Event()
+        turn.wake = is_due.set
+        with suppress(TimeoutError):
+            async with asyncio.timeout(waiting_s(timeout_us)):
+                await is_due.wait()
+        turns.check(turn, timeout_us, is_closed=self.is_closed)
+        return max(0, until_us - clock.now_us())
 
     def end_streams(self) -> None:
         """Tell the nodes soon which streams have ended. Any thread may do this."""

@@ -51,6 +51,15 @@ def is_in_hub() -> bool:
     return hub is not None and isinstance(hub.getcurrent(), hub.Hub)
 
 
+def can_start_thread() -> bool:
+    """Return whether a thread that is started here can wait in the background."""
+    try:
+        check_threads_can_wait()
+    except UsageError:
+        return False
+    return not is_in_hub() and not sys.is_finalizing()
+
+
 def check_threads_can_wait() -> None:
     """Raise UsageError if a thread that waits in the background would stop all, or never run."""
     if isbuiltin(threading.get_ident):

@@ -1,5 +1,6 @@
 """The connections and threads of a `Client`, and what becomes of them after a fork."""
 
+import _thread
 import inspect
 import os
 import sys
@@ -7,29 +8,40 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
 
 from raftpi.client.arguments import (
     function_or_none,
 )
-from raftpi.client.core import lease_calls
+from raftpi.client.core import lease_calls, update_calls
 from raftpi.client.core.abandoned_writes import AbandonedWrites
 from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.key_value_calls import Entry
 from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
 from raftpi.client.core.streams import Stream
+from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
+from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event
 from raftpi.client.io.added_nodes import added_nodes
 from raftpi.client.io.connection import ClusterConnection
-from raftpi.client.io.green_threads import check_threads_can_wait, is_in_hub
+from raftpi.client.io.green_threads import can_start_thread, check_threads_can_wait, is_in_hub
+from raftpi.client.io.multiplexer import Multiplexer, SharedCall
 from raftpi.client.io.shared_context import keep_untouched, shared_context
 from raftpi.errors import RaftpiError, UsageError
+from raftpi.system import clock
 from raftpi.transport.keys import ClientKey
 
 # How long `close` waits until the leases are ended, besides the timeout of the client.
 CLOSING_S = 1.0
+# How many calls of `run_in_turn`, and how many others, have connections of their own. Each takes
+# two file descriptors, and four more for each node.
+CALL_COUNT = 16
+WAITING_COUNT = 8
+# Connections are closed after this time without a call, except those that were used last.
+IDLE_US = 10_000_000
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -38,8 +50,9 @@ T = TypeVar("T")
 class ConnectionPool:
     """Runs the calls of a client, and of its leases, locks and watches.
 
-    Each call that is under way has a `ClusterConnection` with its own sockets and its own session,
-    because ZeroMQ sockets belong to one thread and a session runs one command at a time.
+    A call borrows a `ClusterConnection` with its own sockets and its own session, because ZeroMQ
+    sockets belong to one thread and a session runs one command at a time. Beyond the limits above,
+    `run_in_turn` waits, and `run` uses the `Multiplexer`.
     """
 
     def __init__(self, endpoints: tuple[str, ...], key: ClientKey | None, timeout_us: int) -> None:
@@ -55,6 +68,11 @@ class ConnectionPool:
         """Begin without connections, in a new pool or in a child process."""
         self._idle: list[ClusterConnection] = []
         self._busy: dict[ClusterConnection, int] = {}  # with the id of the thread
+        self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
+        self._updates = Turns(1, EARLIER_UPDATES)
+        self._waiting: set[object] = set()
+        self._multiplexer: Multiplexer | None = None
+        self._has_idle_thread = False
         self.leases = RenewedLeases()
         self._lease_thread: threading.Thread | None = None
         # An event instead of a function of this pool: the connections must not refer to it, so
@@ -75,6 +93,8 @@ class ConnectionPool:
         """See `Client.close`."""
         self._closing.set()
         with self._changed:
+            self._calls.admit_all()
+            self._updates.admit_all()
             for connection in list(self._busy):
                 connection.wake()
             # A call may be in a function of the user. Then it closes its connection at its end.
@@ -97,14 +117,125 @@ class ConnectionPool:
     def run(
         self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
     ) -> T:
-        """Make a call with a connection that no other call uses."""
-        with self._connection() as connection:
-            return connection.run(call(connection, *args, **kwargs))
+        """Begin a call at once. It may wait for ever, but must run no code of the program."""
+        return self.run_or_undo(lambda caller: call(caller, *args, **kwargs))
+
+    def run_or_undo(
+        self,
+        begin: Callable[[Caller], Steps[T]],
+        undo: Callable[[T], object] | None = None,
+        stream: Stream | None = None,
+    ) -> T:
+        """Do the same as `run`. See `SharedCall.result` and `_lend` for the other arguments."""
+        waiting = self._waiting
+        try:
+            waiting.add(begin)
+            if len(waiting) > WAITING_COUNT and self._may_share():
+                waiting.remove(begin)
+                call = SharedCall(begin)
+                if multiplexer := self._share(call):
+                    return call.result(multiplexer.connection.wake, undo)
+            with self._connection(stream) as connection:
+                return connection.run(begin(connection))
+        finally:
+            waiting.discard(begin)
+
+    def run_in_turn(
+        self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Make a call when a connection is free. The wait counts towards its `timeout_us`."""
+        arguments: Any = list(args)
+        at = timeout_position(call)
+        with self._turn(self._calls, b"", arguments[at]) as waited_us, self._connection() as caller:
+            arguments[at] = max(0, arguments[at] - waited_us)
+            return caller.run(call(caller, *arguments, **kwargs))
+
+    def update(self, update: Update) -> Entry | None:
+        """See `Client.update`."""
+        is_closing = self._closing.is_set
+        with self._turn(self._updates, update.key, update.timeout_us) as waited_us:
+            update.has_waited = waited_us > 0
+            while True:
+                self.run_in_turn(update_calls.read, update, update.left_us())
+                if not update.compute(is_closing):
+                    return update.entry
+                if self.run_in_turn(update_calls.write, update, update.left_us()):
+                    return update.entry
+                self.run(update_calls.pause, update)
 
     def next_event(self, state: WatchState, timeout_us: int | None) -> WatchEvent | None:
         """Make the call `watch_calls.next_event`."""
-        with self._connection(state.stream) as connection:
-            return connection.run(next_event(connection, state, timeout_us))
+        return self.run_or_undo(
+            lambda caller: next_event(caller, state, timeout_us),
+            lambda event: state.events.appendleft(event) if event else None,
+            state.stream,
+        )
+
+    @contextmanager
+    def _turn(self, turns: Turns, name: bytes, timeout_us: int) -> Iterator[int]:
+        """Wait for a turn, and yield how many microseconds that took. Raises Unavailable."""
+        turn, closing, waited_us = Turn(name, threading.get_ident()), self._closing, 0
+        try:
+            with self._changed:
+                self._check_is_open()
+                turns.join(turn)
+            if not turn.is_due and not is_in_hub():
+                began_us, is_due = clock.now_us(), threading.Event()
+                turn.wake = is_due.set
+                if not turn.is_due:
+                    is_due.wait(waiting_s(timeout_us))
+                turns.check(turn, timeout_us, is_closed=closing.is_set())
+                waited_us = clock.now_us() - began_us
+            yield waited_us
+        finally:
+            with self._changed:
+                turns.leave(turn)
+
+    def _may_share(self) -> bool:
+        """Return whether this thread can wait for another one: not from within another call."""
+        with self._changed:
+            return threading.get_ident() not in self._busy.values() and can_start_thread()
+
+    def _share(self, call: SharedCall[T]) -> Multiplexer | None:
+        """Give a call to the multiplexer and return that, or None if its thread cannot start."""
+        with self._changed:
+            self._check_is_open()
+            if self._multiplexer is None:
+                new = Multiplexer(self._lend())
+                if not (thread_id := _start_thread(self._multiplex, new)):
+                    self._take_back(new.connection, is_usable=True)
+                    return None
+                self._multiplexer, self._busy[new.connection] = new, thread_id
+            self._multiplexer.new_calls.append(call)
+            return self._multiplexer
+
+    def _multiplex(self, multiplexer: Multiplexer) -> None:
+        """Run the shared calls as long as there are any."""
+        try:
+            while True:
+                multiplexer.connection.run(multiplexer.serve(IDLE_US))
+                with self._changed:
+                    if not multiplexer.new_calls:
+                        self._multiplexer = None
+                        return
+        except BaseException as error:  # noqa: BLE001  # the calls raise it
+            with self._changed:
+                self._multiplexer = None
+            multiplexer.fail(error)
+        finally:
+            self._take_back(multiplexer.connection, is_usable=False)
+
+    def _close_idle(self, closing: threading.Event) -> None:
+        """Close idle connections when their time is over, until only one is left."""
+        left_us = 0
+        while not closing.wait(left_us / 1_000_000):
+            with self._changed:
+                if len(self._idle) <= 1:
+                    self._has_idle_thread = False
+                    return
+                left_us = max(0, self._idle[0].idle_since_us + IDLE_US - clock.now_us())
+                if not left_us:
+                    self._idle.pop(0).close()
 
     def end_streams(self) -> None:
         """Tell the nodes which streams have ended. Busy connections do that after their call."""
@@ -125,24 +256,28 @@ class ConnectionPool:
                         return connection
         return self._idle.pop()
 
-    @contextmanager
-    def _connection(self, stream: Stream | None = None) -> Iterator[ClusterConnection]:
-        """Lend a connection to one call.
+    def _check_is_open(self) -> None:
+        if self._closing.is_set():
+            raise UsageError("this client is closed; create a new one")
 
-        That is the one that has `stream`, or else the one that was used last: it is still open.
-        """
+    def _lend(self, stream: Stream | None = None) -> ClusterConnection:
+        """Return the connection that has `stream`, the one that was used last, or a new one."""
         with self._changed:
-            if self._closing.is_set():
-                raise UsageError("this client is closed; create a new one")
-            closing = self._closing
+            self._check_is_open()
             try:
                 connection = self._take_idle(stream)
             except IndexError:
                 connection = ClusterConnection(
-                    shared_context(), self.endpoints, closing.is_set, self.key, self._latest
+                    shared_context(), self.endpoints, self._closing.is_set, self.key, self._latest
                 )
                 connection.abandoned = self._abandoned
             self._busy[connection] = threading.get_ident()
+        return connection
+
+    @contextmanager
+    def _connection(self, stream: Stream | None = None) -> Iterator[ClusterConnection]:
+        """Lend a connection to one call."""
+        closing, connection = self._closing, self._lend(stream)
         # Any exception but ours interrupts the call, and its session may have a command pending.
         is_usable = False
         try:
@@ -161,7 +296,10 @@ class ConnectionPool:
         with self._changed:
             del self._busy[connection]
             if is_usable and not self._closing.is_set():
+                connection.idle_since_us = clock.now_us()
                 self._idle.append(connection)
+                if len(self._idle) > 1 and not self._has_idle_thread and can_start_thread():
+                    self._has_idle_thread = bool(_start_thread(self._close_idle, self._closing))
             else:
                 connection.close()
             self._changed.notify_all()
@@ -222,6 +360,18 @@ class ConnectionPool:
                 on_lost(loss)
 
         return report
+
+
+def _start_thread(function: Callable[[T], None], argument: T) -> int:
+    """Start a daemon thread. Return its id, or 0 if no further thread is allowed.
+
+    `Thread.start` would wait for the thread. Under gevent, a timeout could then interrupt a call
+    that has succeeded already.
+    """
+    try:
+        return _thread.start_new_thread(function, (argument,))
+    except RuntimeError:
+        return 0
 
 
 def _maintain_leases(connection: ClusterConnection, leases: RenewedLeases) -> None:

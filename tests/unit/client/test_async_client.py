@@ -102,7 +102,7 @@ def test_a_timeout_of_asyncio_leaves_the_client_usable(cluster: FakeCluster) -> 
 
 
 def test_many_calls_share_one_connection_to_each_node_but_no_session(cluster: FakeCluster) -> None:
-    count = 300
+    count = 250
 
     async def scenario() -> None:
         async with AsyncClient(cluster.endpoints, timeout_s=60) as client:

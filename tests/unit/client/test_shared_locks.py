@@ -115,16 +115,18 @@ def test_a_thread_may_end_the_block_of_another_one(own, pool) -> None:
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("call", ["acquire", "release"])
 def test_an_interrupted_block_leaves_nothing_behind(own, monkeypatch, call, when) -> None:
-    lock, run = own.lock("heater", 30), own._pool.run
+    lock, run = own.lock("heater", 30), own._pool.run_or_undo
+    names = iter(["acquire", "release"])
 
-    def interrupted(steps, *args, **options) -> None:
-        if steps.__name__ != call or when == "after":
-            run(steps, *args, **options)
-        if steps.__name__ == call:
+    def interrupted(*args, **options) -> None:
+        name = next(names)
+        if name != call or when == "after":
+            run(*args, **options)
+        if name == call:
             raise KeyboardInterrupt
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(own._pool, "run", interrupted)
+        patch.setattr(own._pool, "run_or_undo", interrupted)
         token_in_block(lock)
     wait_until(lambda: own.locks() == [])
     assert token_in_block(lock)

@@ -1,0 +1,91 @@
+"""The order in which the threads or tasks of one client may go on. Nothing here waits."""
+
+import inspect
+from collections import Counter
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+from raftpi.errors import Unavailable
+
+# A call waits for this part of its timeout. If it could wait to the end, then under a lasting
+# overload every call would begin too late to succeed.
+WAITING_PERCENT = 80
+EARLIER_CALLS = "this client's earlier calls"
+
+
+@dataclass(eq=False, slots=True)
+class Turn:
+    """A place in the queue `name`. `wake` is called when the turn becomes due."""
+
+    name: bytes
+    worker: Hashable
+    is_due: bool = False
+    wake: Callable[[], None] | None = None
+
+
+class Turns:
+    """Queues in each of which the first `limit_count` turns are due. Threads need a mutex for it.
+
+    A worker's second turn is due at once. That is a call from a signal handler, or from a function
+    that another call runs, and it might otherwise wait for itself.
+    """
+
+    def __init__(self, limit_count: int, what: str) -> None:
+        """Begin without turns. `what` names the calls in a message."""
+        self._limit_count, self._what = limit_count, what
+        self._queues: dict[bytes, list[Turn]] = {}
+        self._workers: Counter[Hashable] = Counter()
+
+    def join(self, turn: Turn) -> None:
+        """Add a turn. It must `leave` later, also if it never becomes due."""
+        queue = self._queues.setdefault(turn.name, [])
+        queue.append(turn)
+        self._workers[turn.worker] += 1
+        turn.is_due = len(queue) <= self._limit_count or self._workers[turn.worker] > 1
+
+    def leave(self, turn: Turn) -> None:
+        """Remove a turn, if it has joined."""
+        queue = self._queues.get(turn.name, [])
+        if turn in queue:
+            queue.remove(turn)
+            _admit(queue[self._limit_count - 1 : self._limit_count])
+            if not queue:
+                self._queues.pop(turn.name, None)
+            self._workers[turn.worker] -= 1
+            if self._workers[turn.worker] <= 0:
+                del self._workers[turn.worker]
+
+    def admit_all(self) -> None:
+        """End all waiting, because the client is closed."""
+        for queue in list(self._queues.values()):
+            _admit(queue)
+
+    def check(self, turn: Turn, timeout_us: int, *, is_closed: bool) -> None:
+        """Raise Unavailable unless the call may go on after it has waited."""
+        if is_closed:
+            raise Unavailable("the client was closed")
+        if not turn.is_due:
+            raise Unavailable(
+                f"not sent: it has waited {waiting_s(timeout_us):.3g} s for {self._what}. "
+                "There are too many, or the cluster does not answer them"
+            )
+
+
+def _admit(turns: list[Turn]) -> None:
+    for turn in turns:
+        turn.is_due = True
+        if turn.wake is not None:
+            turn.wake()
+
+
+def waiting_s(timeout_us: int) -> float:
+    """Return how long a call with this timeout may wait for its turn."""
+    return timeout_us * WAITING_PERCENT / 100 / 1_000_000
+
+
+@cache
+def timeout_position(call: Callable[..., Any]) -> int:
+    """Return where `timeout_us` is among the arguments of a call that follow its caller."""
+    return list(inspect.signature(call).parameters).index("timeout_us") - 1

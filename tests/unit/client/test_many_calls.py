@@ -1,0 +1,186 @@
+"""One client in more threads or tasks than it has connections."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from raftpi.client import Client, to_json
+from raftpi.client.core import key_value_calls
+from raftpi.client.io import async_pool, multiplexer, pool
+from raftpi.command import Put
+from raftpi.errors import RaftpiError, Unavailable
+from tests.support.waiting import wait_until
+from tests.unit.client.open_sockets import sockets_of
+
+THREAD_COUNT = 40
+
+
+@pytest.fixture
+def threads():
+    with ThreadPoolExecutor(2 * THREAD_COUNT) as made:
+        yield made
+
+
+@pytest.fixture
+def own(cluster, threads):
+    with Client(cluster.endpoints, timeout_s=30) as made:
+        yield made
+
+
+def add_one(entry):
+    return to_json(entry.json() + 1 if entry else 1)
+
+
+def queued_count(client):
+    return len(client._pool._calls._queues.get(b"", ()))
+
+
+def test_a_burst_has_few_connections_and_gives_them_back(cluster, own, threads, monkeypatch):
+    monkeypatch.setattr(pool, "IDLE_US", 100_000)
+    cluster.leader = 0
+    puts = [threads.submit(own.put, "k", "v") for _ in range(THREAD_COUNT)]
+    wait_until(lambda: queued_count(own) == THREAD_COUNT)
+    wait_until(lambda: len(own._pool._busy) == pool.CALL_COUNT)
+    assert len(own.status()) == 3
+    cluster.leader = 1
+    assert len({put.result() for put in puts}) == THREAD_COUNT
+    wait_until(lambda: len(own._pool._idle) == 1)
+    assert len(sockets_of(own)) <= 6
+
+
+def test_a_call_without_a_turn_is_not_sent(cluster, make_client, threads, monkeypatch):
+    monkeypatch.setattr(pool, "CALL_COUNT", 1)
+    monkeypatch.setattr(async_pool, "CALL_COUNT", 1)
+    cluster.leader, is_pending = 0, threading.Event()
+    with make_client(cluster.endpoints, timeout_s=30) as client:
+        first = threads.submit(client.submit, Put("k", "1"), on_pending=lambda _: is_pending.set())
+        assert is_pending.wait(30)
+        with pytest.raises(Unavailable, match=r"waited 0\.04 s for this client's earlier calls"):
+            client.submit(Put("k", "2"), timeout_s=0.05)
+        cluster.leader = 1
+        first.result()
+        assert client.get("k").text == "1"
+
+
+def test_the_wait_counts_towards_the_timeout(cluster, own, threads):
+    def left_us(caller, timeout_us):
+        yield from key_value_calls.get(caller, "k", timeout_us)
+        return timeout_us
+
+    cluster.leader, limit_us = 0, 30_000_000
+    calls = [threads.submit(own._run, left_us, limit_us) for _ in range(THREAD_COUNT)]
+    wait_until(lambda: queued_count(own) == THREAD_COUNT)
+    cluster.leader = 1
+    assert pool.CALL_COUNT <= [call.result() for call in calls].count(limit_us) < THREAD_COUNT
+
+
+def test_closing_ends_all_calls(cluster, own, threads):
+    watches = [threads.submit(list, own.watch("k")) for _ in range(THREAD_COUNT)]
+    wait_until(lambda: shared_count(own) == THREAD_COUNT - len(own._pool._waiting))
+    cluster.leader = 0
+    puts = [threads.submit(own.put, "k", "v") for _ in range(THREAD_COUNT)]
+    wait_until(lambda: queued_count(own) == THREAD_COUNT)
+    own.close()
+    assert all(isinstance(put.exception(), RaftpiError) for put in puts)
+    assert not any(watch.result() for watch in watches)
+    assert not own._pool._busy
+
+
+def shared_count(client):
+    return len(client._pool._multiplexer._calls) if client._pool._multiplexer else 0
+
+
+def test_any_number_of_threads_can_wait_for_locks_and_changes(own, threads):
+    def hold():
+        with own.lock("heater", 60) as lock:
+            return lock.token
+
+    with own.lock("heater", 60):
+        events = [threads.submit(next, own.watch("k")) for _ in range(THREAD_COUNT)]
+        tokens = [threads.submit(hold) for _ in range(THREAD_COUNT)]
+        wait_until(lambda: own.locks()[0].waiting_count == THREAD_COUNT)
+        assert len(own._pool._busy) <= pool.WAITING_COUNT + 1
+        revision = own.put("k", "v")
+        assert {event.result().revision for event in events} == {revision}
+    assert len({token.result() for token in tokens}) == THREAD_COUNT
+
+
+class Interrupted(BaseException):
+    """Like the timeout of gevent."""
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_an_interrupted_shared_call_keeps_no_lock_and_loses_no_event(own, monkeypatch, is_late):
+    result = multiplexer.SharedCall.result
+
+    def interrupted(call, wake, undo):
+        def wake_and_raise():
+            wake()
+            if not call.is_cancelled:
+                call._has_ended.wait(30 if is_late else 0)
+                raise Interrupted
+
+        return result(call, wake_and_raise, undo)
+
+    monkeypatch.setattr(pool, "WAITING_COUNT", 0)
+    watch, lock = own.watch("k"), own.lock("heater", 60)
+    revision = own.put("k", "v")
+    with monkeypatch.context() as patch:
+        patch.setattr(multiplexer.SharedCall, "result", interrupted)
+        for call in (watch.wait, lock.acquire):
+            with pytest.raises(Interrupted):
+                call()
+    assert watch.wait(30).revision == revision
+    assert not lock.is_held
+    assert own.lock("heater", 60).acquire(timeout=30)
+
+
+def test_the_updates_of_one_client_take_one_entry_each(cluster, client, threads):
+    list(threads.map(lambda _: client.update("n", add_one), range(THREAD_COUNT)))
+    assert client.get("n").json() == len(set(cluster.applied)) == THREAD_COUNT
+
+
+def test_an_update_says_what_it_has_waited_for(cluster, own, threads):
+    def slow(entry):
+        late = threads.submit(own.update, "n", add_one, timeout_s=0.05)
+        assert "earlier updates of the key" in str(late.exception())
+        assert threads.submit(own.update, "other", add_one).result().json() == 1
+        return entry
+
+    own.update("n", slow)
+    with pytest.raises(Unavailable, match=r"within 1 s: other writers were faster \d+ times"):
+        own.update("n", lambda _: str(cluster.put(b"n", b"other")), timeout_s=1)
+
+
+def test_the_functions_of_many_updates_can_use_their_client(own, threads):
+    all_inside = threading.Barrier(THREAD_COUNT)
+
+    def work(number):
+        def function(_):
+            all_inside.wait(30)
+            own.update(str((number + 1) % THREAD_COUNT), lambda entry: entry)
+            all_inside.wait(30)
+            return "done"
+
+        return own.update(str(number), function).text
+
+    assert set(threads.map(work, range(THREAD_COUNT))) == {"done"}
+
+
+def test_trying_a_taken_lock_writes_nothing(cluster, client, own):
+    with own.lock("heater", 60):
+        index = cluster.index
+        assert not client.lock("heater").acquire(blocking=False)
+        assert cluster.index == index
+        assert client.lock("heat").acquire(blocking=False)
+    assert client.lock("heater").acquire(blocking=False)
+
+
+def test_no_free_descriptor_is_an_error_of_raftpi(own, monkeypatch):
+    def pipe():
+        raise OSError(24, "Too many open files")
+
+    monkeypatch.setattr("os.pipe", pipe)
+    with pytest.raises(Unavailable, match="too many open files"):
+        own.get("k")
