@@ -248,6 +248,13 @@ class NodeStatus:
     - `replaced_clusters`: the ids of the clusters that this one continues, in hexadecimal digits
     - `timing`: the name of the timing in use; `configured_timing`: the one that its configuration
       named at its start. Empty if it named none, or if the node's version does not send it
+    - `identify_us`: for how long its LED still flashes white
+    - `voter_count`: the members with a vote; `alive_count`: how many of them this node hears
+    - `election_max_us`: the longest election timeout
+    - `standing`: as in `PeerStatus`, or "none"
+    - `lease_count`, `lock_count`: the leases, and the locks that are held
+    - `counters`: rejected messages and connections, by reason
+    - `cluster_id`, `replica_id`: the random ids of the cluster and of this data directory
     """
 
     id: int

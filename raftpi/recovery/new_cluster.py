@@ -136,6 +136,9 @@ def first_index(known_index: int, random_number: int) -> int:
     that: a board without a clock starts with the same one from each new SD card.
 
     Raises Refused if revisions would come close to the end of JavaScript's exact numbers.
+
+    After 100 million writes in each of two clusters of one step, the chance that they share a
+    revision is about 1 in 2,700.
     """
     step = (known_index + UNKNOWN_ENTRY_COUNT) // RECOVERED_INDEX_STEP + 1
     if (step + 1) * RECOVERED_INDEX_STEP > EXACT_NUMBERS_END:

@@ -3,6 +3,12 @@
 The time may move on, like that of a lock that is renewed. If it comes too close, all descendants
 get SIGTERM, and SIGKILL before it is over. Other processes do this (`guard_processes.py`), so it
 also happens if ours is killed, is paused or hangs.
+
+If the command and the guard are both paused, the programs keep running.
+
+Children that the command had before it started, as in `daemon & exec raftpi lock …`, are left
+alone, and so are their descendants. There is one exception. If the guard is killed or paused, the
+command also ends those descendants that have lost their parent in the meantime.
 """
 
 import json

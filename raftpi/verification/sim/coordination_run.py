@@ -5,6 +5,22 @@ their faults, and compares what they are told with the committed log. When the c
 again, `check_end` lets the holders of all locks die, and expects that others get these locks in
 time, that all leases end, that the cluster works after a power cut of all boards, and that every
 watcher sees all changes.
+
+The clients' clocks run up to 5 % fast or slow, and they are paused, killed, slowed down and cut
+off, most often while they hold a lock. Most seeds draw a history of 1 to 30 changes and a data
+limit of 10 or 20 kB, so that these overflow. Every result is compared with a second, plain
+implementation of the state (reference_state.py), and the run checks that
+- no lease ends while its owner trusts it, or before its time to live has passed since the last
+  renewal that counted
+- a lock never has two holders, paused ones included, and each holder has a higher token
+- each watch yields all changes in the order of the log, also after its node has changed or lost its
+  history
+- reads and transactions are linearizable
+- a command ran once if its call returned, at most once after `Timeout`, and never after
+  `Unavailable` or `Refused`
+- a write is answered after a power cut of all boards
+- without faults, a lock goes to the next client at most 0.15 s later than the clocks allow (with an
+  election timeout of up to 300 ms)
 """
 
 from collections.abc import Callable

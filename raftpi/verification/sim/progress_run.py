@@ -3,6 +3,26 @@
 It begins with a healthy cluster. First a follower misses many writes, and must catch up while
 clients never pause. Then the leader restarts and misses one write. At last a follower that serves a
 watch loses some of its messages.
+
+With `--progress`, the nodes are slow: an input waits up to 150 ms for its turn. In most seeds, each
+board draws the timing `wired` or `wifi` at each start, and the stored timing is either of them.
+After a short ordinary run, the links get 1 to 20 Mbit/s and round trips of 10 to 250 ms. Heartbeats
+then wait behind up to 46 kB of data, which is what a daemon has under way. All checks of safety
+stay on. In addition, the run checks that
+- a follower that has missed up to 320 kB catches up within ten election timeouts, by entries or by
+  a snapshot, while clients read and write without a pause
+- it is sent at most twice the needed bytes and 4 KiB, and so is a leader that restarts and has
+  missed one write. Each leader needs to send one copy of every entry that is not in the follower's
+  log. If another node has compacted such an entry, it also needs to send one snapshot
+- a watch gets its change, or is told that it is stale, within three election timeouts, although its
+  node is not heard, hears nothing, or gets heartbeats but no entries
+
+`--progress --coordination` runs the clients and checks of `--coordination` on slow nodes, without
+the part with narrow links. Each board draws `wired` or `wifi` at each start. The stored timing is
+`wired`, so a lease can be shorter than an election.
+
+Only in these runs do followers probe their leader, as daemons always do. The same holds for the
+timer with which a leader samples its link.
 """
 
 from collections.abc import Callable, Sequence

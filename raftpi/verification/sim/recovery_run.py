@@ -7,6 +7,14 @@ data directory that the command reads can know them.
 
 The operator keeps the rule of the manual that no majority of a replaced cluster runs. But what
 was set aside may be deleted, and single boards are switched on late with their old data.
+
+The operator may restore any earlier backup, even one of feature level 1. A cluster may be replaced
+again before it has granted its first lock. In addition, the run checks that
+- each backup and each new cluster has the right keys
+- revisions and tokens only grow, and a lock has one holder, across all clusters
+- each new cluster names all earlier ones that its backup and directories descend from, and stops
+  their boards
+- each watch gets a reset before anything of a new cluster
 """
 
 from collections.abc import Callable, Sequence

@@ -2,6 +2,8 @@
 
 A virtual board has no cpu controller, so its systemd ignores that setting, and the daemon waits
 behind Ansible's processes on all boards. The weight of its autogroup has the same effect: sched(7).
+
+This works only if the kernel's autogroups are on and the test runs in the root CPU cgroup.
 """
 
 import os

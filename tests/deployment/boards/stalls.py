@@ -3,6 +3,9 @@
 Such a stall stops virtual boards, whatever their software does. As in cyclictest, a process with
 real-time priority sleeps on each core and notes when it wakes up late. Programs that compute or
 wait for the disk cannot delay it, but long work in the kernel can.
+
+Pauses are printed with and without the stalls. If the cluster pauses by itself during a stall, the
+figure without the stalls is too low.
 """
 
 import os

@@ -1,4 +1,17 @@
-"""Settings of the units that must not get lost. Virtual boards test what the units do."""
+"""Settings of the units that must not get lost. Virtual boards test what the units do.
+
+Units, the playbook and containers set time limits, which must be long enough for the slowest board.
+The times below are processor time on an AMD EPYC, multiplied by twelve for a Zero 2 W. The daemon
+has 440,000 keys (77 MB).
+
+- start of strip, LED service, gateway: 2.4 s, 3.8 s, 7.7 s (limit: 180 s)
+- stop of LED service, gateway: 0.1 s, 0.3 s (limit: 5 s, 10 s)
+- daemon until it listens; until its first write after an import: 6 s; 46 s (limit: 120 s in the
+  playbook)
+- stop of the daemon, without a transfer of leadership: 2.6 s (limit: 30 s)
+- backup, with the daemon's part: 165 s (limit: 1 h)
+- `raftpi ready` in a container: 3.2 s (limit: 10 s)
+"""
 
 import pytest
 
