@@ -33,6 +33,9 @@ TESTS = (
 SEED_LIMIT_S = 20
 LIMIT_S = 600
 NEVER_ENDS = "a run that never ends"
+# What Python raises if a mutant no longer fits the code. The place tells nothing: a call of a
+# wrapper with the wrong arguments fails in the caller. So a test must catch a bug by an assertion.
+MISFIT = re.compile(r"\b(Type|Attribute|Name|UnboundLocal|Import)Error\b.*|values to unpack.*")
 PROGRAM = f"""\
 import faulthandler, sys
 from raftpi.verification.sim.run import run_seed
@@ -44,6 +47,7 @@ for seed in map(int, sys.argv[2].split(",")):
     report = run_seed(seed, mutant.runs)
     if report.failed:
         print(seed, report.signature)
+        print(report.text, file=sys.stderr)
         break
 """
 
@@ -74,6 +78,7 @@ def hunt_with_seeds(name: str, seeds: Sequence[int]) -> Catch:
         return Catch(by=NEVER_ENDS, signature="", seed_count=len(seeds), took_s=took_s)
     if done.returncode != 0:
         raise AssertionError(f"the hunt for {name} failed:\n{done.stderr[-3000:]}")
+    _check_fits(name, done.stderr)
     seed, _, signature = done.stdout.strip().partition(" ")
     if not seed:
         return Catch(by="", signature="", seed_count=len(seeds), took_s=took_s)
@@ -88,6 +93,10 @@ def hunt_with_tests(name: str, tests: Sequence[str] = TESTS) -> Catch:
     # Most of these tests take less time than loading plugins that they do not use.
     variables = {VARIABLE: name, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = _run([*words, "-p", "no:cacheprovider", *tests], variables)
+    _check_fits(
+        name,
+        "\n".join(re.findall(r"^(?:E |INTERNALERROR>).*", done.stdout + done.stderr, re.MULTILINE)),
+    )
     found = re.search(r"^(?:FAILED|ERROR) (\S+)", done.stdout, re.MULTILINE)
     return Catch(
         by=found[1] if found else "",
@@ -95,6 +104,12 @@ def hunt_with_tests(name: str, tests: Sequence[str] = TESTS) -> Catch:
         seed_count=0,
         took_s=time.monotonic() - began_s,
     )
+
+
+def _check_fits(name: str, errors: str) -> None:
+    """Raise AssertionError if these errors come from the mutant itself, not from its bug."""
+    if found := MISFIT.search(errors):
+        raise AssertionError(f"the mutant {name} is broken: {found[0]}")
 
 
 def _run(

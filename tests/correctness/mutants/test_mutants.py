@@ -5,10 +5,11 @@ tests/unit/verification/sim/test_many_seeds.py shows that the correct code passe
 
 import os
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
-from tests.correctness.mutants import details, table
+from tests.correctness.mutants import details, hunt, table
 from tests.correctness.mutants.catalogue import CATALOGUE
 from tests.correctness.mutants.caught import CAUGHT
 from tests.correctness.mutants.hunt import Catch, hunt_with_seeds, hunt_with_tests, seeds_for
@@ -65,3 +66,16 @@ def test_the_table_says_of_each_mutant_what_finds_it() -> None:
     assert len(rows) == len(CATALOGUE)
     assert "| append acknowledged before the sync | D | the simulator |" in rows
     assert "| real and pre-vote replies confused | S | `test_a_pre_vote_is_no_vote` |" in rows
+
+
+def test_a_wrapper_that_no_longer_fits_is_not_counted_as_caught(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    misfit = "from raftpi.raft.driver import Driver; Driver.step = lambda self: None"
+    monkeypatch.setattr(hunt, "PROGRAM", hunt.PROGRAM.replace("mutant.infect()", misfit))
+    with pytest.raises(AssertionError, match="is broken: TypeError"):
+        hunt_with_seeds("commit_falls", [0])
+    test = tmp_path / "test_misfit.py"
+    test.write_text(f"{misfit}\ndef test_step(): Driver.step(None, None, 0)")
+    with pytest.raises(AssertionError, match="is broken: TypeError"):
+        hunt_with_tests("commit_falls", [str(test)])

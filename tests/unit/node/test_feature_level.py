@@ -315,5 +315,6 @@ def test_the_level_is_not_raised_while_an_old_node_is_being_added():
     cluster.run_for_us(2_000_000)
     outcomes = {one.request: one for one in board.outcomes}
     assert isinstance(outcomes["add"], MembershipChangeStarted)
+    assert isinstance(outcomes["finish"], RequestRejected)
     assert outcomes["finish"].reason.startswith("pi4 runs an older release")
     assert levels(cluster) == {1}

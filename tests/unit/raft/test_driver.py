@@ -86,7 +86,9 @@ def test_messages_that_wait_for_a_failed_write_are_never_sent() -> None:
     driver.step(WriteRefused(DiskCapacity.VOTES), replica.now_us)
     assert driver.take().messages == []
     driver.step(DiskCapacityChanged(DiskCapacity.ENOUGH), replica.now_us)
-    [batch] = driver.take().batches
+    batches = driver.take().batches
+    assert batches, "the refused entries are not written again"
+    [batch] = batches
     driver.step(Persisted(batch.number), replica.now_us)
     assert driver.take().messages == []
 
