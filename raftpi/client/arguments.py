@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
 
 T = TypeVar("T")
+# `update` returns None only if its function can. With overloads, mypy takes Any for a lambda.
+MaybeNone = TypeVar("MaybeNone", bound=None)
 
 LONGEST_S = 1_000_000_000
 

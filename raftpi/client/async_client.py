@@ -7,10 +7,11 @@ import builtins
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import suppress
 from os import PathLike
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, cast
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
+    MaybeNone,
     duration_in_us,
     endpoints_and_key,
     known_revision,
@@ -32,7 +33,6 @@ from raftpi.client.core.connection_events import AsyncConnections
 from raftpi.client.core.debugging import in_brackets
 from raftpi.client.core.key_value_calls import Committed, Entry
 from raftpi.client.core.known_nodes import Address
-from raftpi.client.core.update_calls import UpdateFunction
 from raftpi.client.core.watch_calls import WatchState
 from raftpi.client.docstrings import docstrings_of
 from raftpi.client.io.async_pool import AsyncPool
@@ -201,37 +201,15 @@ class AsyncClient:
     async def cas(self, key: Text, old: Text | None, new: Text) -> bool:
         return await self._run(key_value_calls.cas, key, old, new, self._timeout_us)
 
-    @overload
     async def update(
         self,
         key: Text,
-        function: Callable[[Entry | None], Text | Entry],
+        function: Callable[[Entry | None], Text | Entry | MaybeNone],
         *,
         ttl_s: float | None = None,
         lease: LeaseView | int | None = None,
         timeout_s: float | None = None,
-    ) -> Entry: ...
-
-    @overload
-    async def update(
-        self,
-        key: Text,
-        function: UpdateFunction,
-        *,
-        ttl_s: float | None = None,
-        lease: LeaseView | int | None = None,
-        timeout_s: float | None = None,
-    ) -> Entry | None: ...
-
-    async def update(
-        self,
-        key: Text,
-        function: UpdateFunction,
-        *,
-        ttl_s: float | None = None,
-        lease: LeaseView | int | None = None,
-        timeout_s: float | None = None,
-    ) -> Entry | None:
+    ) -> Entry | MaybeNone:
         update = update_calls.Update(
             to_bytes(key, "key"),
             function,
@@ -239,7 +217,7 @@ class AsyncClient:
             0 if ttl_s is None else ttl_in_us(ttl_s),
             self._in_us(timeout_s),
         )
-        return await self._pool.update(update)
+        return cast("Entry | MaybeNone", await self._pool.update(update))
 
     async def submit(
         self,

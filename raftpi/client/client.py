@@ -10,10 +10,11 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from types import TracebackType
-from typing import Any, overload
+from typing import Any, cast
 
 from raftpi.client import lease_reads
 from raftpi.client.arguments import (
+    MaybeNone,
     duration_in_us,
     endpoints_and_key,
     known_revision,
@@ -34,7 +35,6 @@ from raftpi.client.core.caller import OnPending
 from raftpi.client.core.debugging import in_brackets
 from raftpi.client.core.key_value_calls import Committed, Entry
 from raftpi.client.core.known_nodes import Address
-from raftpi.client.core.update_calls import UpdateFunction
 from raftpi.client.core.watch_calls import WatchState
 from raftpi.client.io.pool import ConnectionPool
 from raftpi.client.lease_reads import TimeToLive
@@ -286,37 +286,15 @@ class Client:
         """
         return self._run(key_value_calls.cas, key, old, new, self._timeout_us)
 
-    @overload
     def update(
         self,
         key: Text,
-        function: Callable[[Entry | None], Text | Entry],
+        function: Callable[[Entry | None], Text | Entry | MaybeNone],
         *,
         ttl_s: float | None = None,
         lease: LeaseView | int | None = None,
         timeout_s: float | None = None,
-    ) -> Entry: ...
-
-    @overload
-    def update(
-        self,
-        key: Text,
-        function: UpdateFunction,
-        *,
-        ttl_s: float | None = None,
-        lease: LeaseView | int | None = None,
-        timeout_s: float | None = None,
-    ) -> Entry | None: ...
-
-    def update(
-        self,
-        key: Text,
-        function: UpdateFunction,
-        *,
-        ttl_s: float | None = None,
-        lease: LeaseView | int | None = None,
-        timeout_s: float | None = None,
-    ) -> Entry | None:
+    ) -> Entry | MaybeNone:
         """Compute a new value from the current one, write it, and return the new `Entry`.
 
             client.update("visits", lambda entry: str(int(entry.text) + 1) if entry else "1")
@@ -324,6 +302,7 @@ class Client:
         `function`: gets the `Entry`, or None if the key does not exist. It returns the new value,
         or its argument to write nothing. If somebody else changes the key meanwhile, it is called
         again after a random pause, so it should only compute. Its exceptions are passed on.
+        The result is None only if the function returns None for a missing key.
         `ttl_s`, `lease`: see `put`. Without them, the written key does not expire.
         `timeout_s`: how many seconds all attempts may take; None means the client's own timeout.
 
@@ -337,7 +316,7 @@ class Client:
             0 if ttl_s is None else ttl_in_us(ttl_s),
             self._in_us(timeout_s),
         )
-        return self._pool.update(update)
+        return cast("Entry | MaybeNone", self._pool.update(update))
 
     def submit(
         self,
