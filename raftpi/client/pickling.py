@@ -1,6 +1,6 @@
 """What `pickle`, and so `multiprocessing`, does with a client and with what belongs to one."""
 
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 
 def state_of(client: Any) -> tuple[Any, ...]:
@@ -11,6 +11,12 @@ def state_of(client: Any) -> tuple[Any, ...]:
 
 class NotPicklable:
     """An object that works only with the connections of the client that made it."""
+
+    def __copy__(self) -> Self:
+        """Do what `copy.copy` does without the method below, as in earlier releases."""
+        copy = object.__new__(type(self))
+        vars(copy).update(vars(self))
+        return copy
 
     def __reduce__(self) -> NoReturn:
         name = type(self).__name__

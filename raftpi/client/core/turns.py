@@ -17,12 +17,17 @@ EARLIER_CALLS = "this client's earlier calls"
 
 @dataclass(eq=False, slots=True)
 class Turn:
-    """A place in the queue `name`. `wake` is called when the turn becomes due."""
+    """A place in the queue `name`. `wake` is called when the turn becomes due.
+
+    `computing_since_us` is not None while the function of an update runs.
+    """
 
     name: bytes
     worker: Hashable
     is_due: bool = False
     wake: Callable[[], None] | None = None
+    waited_us: int = 0
+    computing_since_us: int | None = None
 
 
 class Turns:
@@ -56,6 +61,13 @@ class Turns:
             self._workers[turn.worker] -= 1
             if self._workers[turn.worker] <= 0:
                 del self._workers[turn.worker]
+
+    def pass_slow_function(self, name: bytes, since_us: int) -> None:
+        """End the first turn if it has computed since then: it may be waiting for a later one."""
+        for first in self._queues.get(name, [])[:1]:
+            began_us = first.computing_since_us
+            if began_us is not None and began_us <= since_us:
+                self.leave(first)
 
     def admit_all(self) -> None:
         """End all waiting, because the client is closed."""

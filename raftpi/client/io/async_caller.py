@@ -25,6 +25,7 @@ from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.retries import ClientCall
 from raftpi.client.core.streams import Streams
 from raftpi.client.core.watch_calls import WatchState, revision_call
+from raftpi.client.io.request_ids import RequestIds
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.system import clock
 from raftpi.transport.client_protocol import SuccessReply
@@ -37,7 +38,7 @@ MAX_WAIT_US = 1_000_000
 class SharedConnections:
     """Gives each caller the events of its own requests, and those that concern all.
 
-    Invariant: `_callers` has every request id of the calls that are under way, and no other.
+    Invariant: `_callers` has the `RequestIds` of the calls that are under way, and no other.
 
     `new_watches` are the watches of the client that have not begun yet.
     """
@@ -63,7 +64,7 @@ class SharedConnections:
         return self._connections.send(endpoint, request_id, frame, now_us)
 
     def end(self, request_ids: Sequence[int]) -> None:
-        """Forget the requests of a call that has ended. Those not sent yet are never sent."""
+        """Forget these requests. Those not sent yet are never sent."""
         for request_id in request_ids:
             del self._callers[request_id]
         self._connections.cancel(request_ids)
@@ -104,7 +105,7 @@ class AsyncCaller(Caller):
         super().__init__(endpoints, is_closing, latest)
         self._connections = connections
         self.streams = connections.streams
-        self._request_ids: list[int] = []
+        self._request_ids = RequestIds(connections.end)
         self._events: list[CallEvent] = []
         self._has_news = asyncio.Event()
 
@@ -112,8 +113,7 @@ class AsyncCaller(Caller):
         return clock.now_us()
 
     def next_id(self) -> int:
-        self._request_ids.append(self._connections.next_id(self))
-        return self._request_ids[-1]
+        return self._request_ids.add(self._connections.next_id(self))
 
     def send_frame(self, endpoint: str, request_id: int, frame: bytes, now_us: int) -> bool:
         return self._connections.send(endpoint, request_id, frame, now_us)
@@ -184,8 +184,8 @@ class AsyncCaller(Caller):
     def _end(self, steps: Steps[T]) -> None:
         steps.close()
         self.end_streams()
-        self._connections.end(self._request_ids)
-        self._request_ids, self._events = [], []
+        self._request_ids.clear()
+        self._events = []
 
 
 class BackgroundCaller(AsyncCaller):

@@ -53,11 +53,13 @@ def is_in_hub() -> bool:
 
 def can_start_thread() -> bool:
     """Return whether a thread that is started here can wait in the background."""
+    if sys.is_finalizing():
+        return False
     try:
         check_threads_can_wait()
     except UsageError:
         return False
-    return not is_in_hub() and not sys.is_finalizing()
+    return not is_in_hub()
 
 
 def check_threads_can_wait() -> None:

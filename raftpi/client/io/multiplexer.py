@@ -12,6 +12,7 @@ from typing import Any, Generic
 
 from raftpi.client.core.caller import Caller, CallEvent, Steps, T, request_id_of
 from raftpi.client.io.connection import MAX_WAIT_US, ClusterConnection
+from raftpi.client.io.request_ids import RequestIds
 
 
 class SharedCall(Generic[T]):
@@ -81,7 +82,7 @@ class _SharingCaller(Caller):
         self.until_us = 0
         self.is_woken = False
         self._connection, self._owners = connection, owners
-        self._request_ids: list[int] = []
+        self.request_ids = RequestIds(self._forget)
 
     def now_us(self) -> int:
         return self._connection.now_us()
@@ -93,9 +94,9 @@ class _SharingCaller(Caller):
     stream_has_news = wake
 
     def next_id(self) -> int:
-        self._request_ids.append(self._connection.next_id())
-        self._owners[self._request_ids[-1]] = self
-        return self._request_ids[-1]
+        request_id = self.request_ids.add(self._connection.next_id())
+        self._owners[request_id] = self
+        return request_id
 
     def send_frame(self, endpoint: str, request_id: int, frame: bytes, now_us: int) -> bool:
         return self._connection.send_frame(endpoint, request_id, frame, now_us)
@@ -103,11 +104,10 @@ class _SharingCaller(Caller):
     def limit_us(self, endpoint: str, due_us: int) -> int:
         return self._connection.limit_us(endpoint, due_us)
 
-    def forget_requests(self) -> None:
-        """End the requests of a call. Those not sent yet are never sent."""
-        self._connection.cancel(self._request_ids)
-        while self._request_ids:
-            del self._owners[self._request_ids.pop()]
+    def _forget(self, request_ids: Sequence[int]) -> None:
+        self._connection.cancel(request_ids)
+        for request_id in request_ids:
+            del self._owners[request_id]
 
 
 class Multiplexer:
@@ -155,7 +155,7 @@ class Multiplexer:
                 events, caller.events, caller.is_woken = caller.events, [], False
                 until_us = call.step(caller, events)
                 if until_us is None:
-                    caller.forget_requests()
+                    caller.request_ids.clear()
                     del self._calls[caller]
                     self._idle.append(caller)
                 else:

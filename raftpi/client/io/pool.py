@@ -42,6 +42,8 @@ CALL_COUNT = 16
 WAITING_COUNT = 8
 # Connections are closed after this time without a call, except those that were used last.
 IDLE_US = 10_000_000
+# An update that waits for its turn checks this many times whether a slow function delays it.
+CHECK_COUNT = 8
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -71,6 +73,7 @@ class ConnectionPool:
         self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
         self._updates = Turns(1, EARLIER_UPDATES)
         self._waiting: set[object] = set()
+        self._sharing_threads: set[int] = set()
         self._multiplexer: Multiplexer | None = None
         self._has_idle_thread = False
         self.leases = RenewedLeases()
@@ -100,7 +103,7 @@ class ConnectionPool:
             # A call may be in a function of the user. Then it closes its connection at its end.
             own = {threading.get_ident()}
             self._changed.wait_for(
-                lambda: own.issuperset(self._busy.values()) or is_in_hub(),
+                lambda: own.issuperset(self._busy.values()) or sys.is_finalizing() or is_in_hub(),
                 self.timeout_us / 1_000_000,
             )
             idle, self._idle = self._idle, []
@@ -133,8 +136,12 @@ class ConnectionPool:
             if len(waiting) > WAITING_COUNT and self._may_share():
                 waiting.remove(begin)
                 call = SharedCall(begin)
-                if multiplexer := self._share(call):
-                    return call.result(multiplexer.connection.wake, undo)
+                try:
+                    self._sharing_threads.add(threading.get_ident())
+                    if multiplexer := self._share(call):
+                        return call.result(multiplexer.connection.wake, undo)
+                finally:
+                    self._sharing_threads.discard(threading.get_ident())
             with self._connection(stream) as connection:
                 return connection.run(begin(connection))
         finally:
@@ -146,19 +153,21 @@ class ConnectionPool:
         """Make a call when a connection is free. The wait counts towards its `timeout_us`."""
         arguments: Any = list(args)
         at = timeout_position(call)
-        with self._turn(self._calls, b"", arguments[at]) as waited_us, self._connection() as caller:
-            arguments[at] = max(0, arguments[at] - waited_us)
+        with self._turn(self._calls, b"", arguments[at]) as turn, self._connection() as caller:
+            arguments[at] = max(0, arguments[at] - turn.waited_us)
             return caller.run(call(caller, *arguments, **kwargs))
 
     def update(self, update: Update) -> Entry | None:
         """See `Client.update`."""
         is_closing = self._closing.is_set
-        with self._turn(self._updates, update.key, update.timeout_us) as waited_us:
-            update.has_waited = waited_us > 0
+        with self._turn(self._updates, update.key, update.timeout_us) as turn:
+            update.has_waited = turn.waited_us > 0
             while True:
                 self.run_in_turn(update_calls.read, update, update.left_us())
+                turn.computing_since_us = clock.now_us()
                 if not update.compute(is_closing):
                     return update.entry
+                turn.computing_since_us = None
                 if self.run_in_turn(update_calls.write, update, update.left_us()):
                     return update.entry
                 self.run(update_calls.pause, update)
@@ -172,29 +181,41 @@ class ConnectionPool:
         )
 
     @contextmanager
-    def _turn(self, turns: Turns, name: bytes, timeout_us: int) -> Iterator[int]:
-        """Wait for a turn, and yield how many microseconds that took. Raises Unavailable."""
-        turn, closing, waited_us = Turn(name, threading.get_ident()), self._closing, 0
+    def _turn(self, turns: Turns, name: bytes, timeout_us: int) -> Iterator[Turn]:
+        """Wait for a turn, and have it during the block. Raises Unavailable."""
+        turn = Turn(name, threading.get_ident())
         try:
             with self._changed:
                 self._check_is_open()
                 turns.join(turn)
             if not turn.is_due and not is_in_hub():
-                began_us, is_due = clock.now_us(), threading.Event()
-                turn.wake = is_due.set
-                if not turn.is_due:
-                    is_due.wait(waiting_s(timeout_us))
-                turns.check(turn, timeout_us, is_closed=closing.is_set())
-                waited_us = clock.now_us() - began_us
-            yield waited_us
+                self._wait(turns, turn, timeout_us)
+            yield turn
         finally:
             with self._changed:
                 turns.leave(turn)
 
+    def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> None:
+        began_us, closing, is_due = clock.now_us(), self._closing, threading.Event()
+        turn.wake, limit_s = is_due.set, waiting_s(timeout_us)
+        step_s = limit_s / CHECK_COUNT if turns is self._updates else limit_s
+        while not turn.is_due and (left_s := limit_s - turn.waited_us / 1_000_000) > 0:
+            if not is_due.wait(min(left_s, step_s)):
+                with self._changed:
+                    turns.pass_slow_function(turn.name, began_us + turn.waited_us)
+            turn.waited_us = clock.now_us() - began_us
+        turns.check(turn, timeout_us, is_closed=closing.is_set())
+
     def _may_share(self) -> bool:
-        """Return whether this thread can wait for another one: not from within another call."""
+        """Return whether this thread can wait for the multiplexer.
+
+        A signal handler cannot, because it may have interrupted the owner of a mutex. It runs in
+        the main thread, or under gevent within a call of any greenlet.
+        """
         with self._changed:
-            return threading.get_ident() not in self._busy.values() and can_start_thread()
+            others = (threading.main_thread().ident, *self._busy.values())
+        own = threading.get_ident()
+        return own not in others and own not in self._sharing_threads and can_start_thread()
 
     def _share(self, call: SharedCall[T]) -> Multiplexer | None:
         """Give a call to the multiplexer and return that, or None if its thread cannot start."""

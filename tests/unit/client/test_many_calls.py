@@ -1,5 +1,7 @@
 """One client in more threads or tasks than it has connections."""
 
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -8,8 +10,10 @@ import pytest
 from raftpi.client import Client, to_json
 from raftpi.client.core import key_value_calls
 from raftpi.client.io import async_pool, multiplexer, pool
+from raftpi.client.io.request_ids import RequestIds
 from raftpi.command import Put
 from raftpi.errors import RaftpiError, Unavailable
+from tests.support.clocks import suspend
 from tests.support.waiting import wait_until
 from tests.unit.client.open_sockets import sockets_of
 
@@ -111,7 +115,9 @@ class Interrupted(BaseException):
 
 
 @pytest.mark.parametrize("is_late", [False, True])
-def test_an_interrupted_shared_call_keeps_no_lock_and_loses_no_event(own, monkeypatch, is_late):
+def test_an_interrupted_shared_call_keeps_no_lock_and_loses_no_event(
+    own, threads, monkeypatch, is_late
+):
     result = multiplexer.SharedCall.result
 
     def interrupted(call, wake, undo):
@@ -130,7 +136,7 @@ def test_an_interrupted_shared_call_keeps_no_lock_and_loses_no_event(own, monkey
         patch.setattr(multiplexer.SharedCall, "result", interrupted)
         for call in (watch.wait, lock.acquire):
             with pytest.raises(Interrupted):
-                call()
+                threads.submit(call).result()
     assert watch.wait(30).revision == revision
     assert not lock.is_held
     assert own.lock("heater", 60).acquire(timeout=30)
@@ -142,13 +148,13 @@ def test_the_updates_of_one_client_take_one_entry_each(cluster, client, threads)
 
 
 def test_an_update_says_what_it_has_waited_for(cluster, own, threads):
-    def slow(entry):
-        late = threads.submit(own.update, "n", add_one, timeout_s=0.05)
-        assert "earlier updates of the key" in str(late.exception())
-        assert threads.submit(own.update, "other", add_one).result().json() == 1
-        return entry
-
-    own.update("n", slow)
+    cluster.leader = 0
+    first = threads.submit(own.update, "n", add_one)
+    wait_until(lambda: own._pool._busy)
+    with pytest.raises(Unavailable, match="earlier updates of the key"):
+        own.update("n", add_one, timeout_s=0.05)
+    cluster.leader = 1
+    first.result()
     with pytest.raises(Unavailable, match=r"within 1 s: other writers were faster \d+ times"):
         own.update("n", lambda _: str(cluster.put(b"n", b"other")), timeout_s=1)
 
@@ -184,3 +190,42 @@ def test_no_free_descriptor_is_an_error_of_raftpi(own, monkeypatch):
     monkeypatch.setattr("os.pipe", pipe)
     with pytest.raises(Unavailable, match="too many open files"):
         own.get("k")
+
+
+def test_a_function_may_wait_for_a_later_update_of_its_key(own, threads):
+    def function(entry):
+        return add_one(entry or threads.submit(own.update, "n", add_one, timeout_s=5).result())
+
+    assert own.update("n", function).json() == 2
+
+
+def test_the_thread_of_signal_handlers_never_waits_for_the_multiplexer(own, threads):
+    assert threads.submit(own._pool._may_share).result()
+    with pytest.MonkeyPatch.context() as patch:  # under xdist, this may be another thread
+        patch.setattr(threading, "main_thread", threading.current_thread)
+        assert not own._pool._may_share()
+
+
+@pytest.mark.parametrize("start", ["", "import gevent.monkey; gevent.monkey.patch_all()"])
+def test_a_program_with_shared_calls_ends_without_closing_its_client(cluster, start):
+    program = f"""{start}
+import sys, threading
+from raftpi.client import Client
+client = Client(sys.argv[1:], 600)
+threads = [threading.Thread(target=client.watch("k").wait, args=(0.3,)) for _ in range(20)]
+[thread.start() for thread in threads], [thread.join() for thread in threads]
+"""
+    command = [sys.executable, "-W", "ignore", "-c", program, *cluster.endpoints]
+    assert subprocess.run(command, capture_output=True, timeout=60, check=True).stderr == b""
+
+
+def test_a_long_call_forgets_its_old_requests(monkeypatch):
+    forgotten = []
+    ids = RequestIds(forgotten.extend)
+    ids.add(1)
+    suspend(monkeypatch)
+    ids.add(2)
+    ids.add(3)
+    assert forgotten == [1]
+    ids.clear()
+    assert forgotten == [1, 2, 3]
