@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
+from raftpi.client.core.caller import FOREVER_US
 from raftpi.errors import Unavailable
 
 # A call waits for this part of its timeout. If it could wait to the end, then under a lasting
@@ -19,7 +20,8 @@ EARLIER_CALLS = "this client's earlier calls"
 class Turn:
     """A place in the queue `name`. `wake` is called when the turn becomes due.
 
-    `computing_since_us` is not None while the function of an update runs.
+    `stalled_since_us` is when the running function of an update began, or else the end of the
+    timeout: KeyboardInterrupt can keep a turn from leaving.
     """
 
     name: bytes
@@ -27,7 +29,7 @@ class Turn:
     is_due: bool = False
     wake: Callable[[], None] | None = None
     waited_us: int = 0
-    computing_since_us: int | None = None
+    stalled_since_us: int = FOREVER_US
 
 
 class Turns:
@@ -62,11 +64,10 @@ class Turns:
             if self._workers[turn.worker] <= 0:
                 del self._workers[turn.worker]
 
-    def pass_slow_function(self, name: bytes, since_us: int) -> None:
-        """End the first turn if it has computed since then: it may be waiting for a later one."""
+    def pass_stalled(self, name: bytes, since_us: int) -> None:
+        """End the first turn if it has stalled since then: it may be waiting for a later one."""
         for first in self._queues.get(name, [])[:1]:
-            began_us = first.computing_since_us
-            if began_us is not None and began_us <= since_us:
+            if first.stalled_since_us <= since_us:
                 self.leave(first)
 
     def admit_all(self) -> None:

@@ -6,8 +6,9 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import copy_context
+from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
 
@@ -81,7 +82,9 @@ class ConnectionPool:
         # An event instead of a function of this pool: the connections must not refer to it, so
         # that Python deletes it at once with a forgotten client.
         self._closing = threading.Event()
-        self._changed = threading.Condition()
+        # `with` on the condition runs Python code, where KeyboardInterrupt would leave it locked.
+        self._mutex = threading.RLock()
+        self._changed = threading.Condition(self._mutex)
 
     def _begin_in_child(self) -> None:
         """Begin anew after a fork. The old connections and locks belong to the parent."""
@@ -95,17 +98,9 @@ class ConnectionPool:
     def close(self) -> None:
         """See `Client.close`."""
         self._closing.set()
-        with self._changed:
-            self._calls.admit_all()
-            self._updates.admit_all()
-            for connection in list(self._busy):
-                connection.wake()
-            # A call may be in a function of the user. Then it closes its connection at its end.
-            own = {threading.get_ident()}
-            self._changed.wait_for(
-                lambda: own.issuperset(self._busy.values()) or sys.is_finalizing() or is_in_hub(),
-                self.timeout_us / 1_000_000,
-            )
+        if not sys.is_finalizing():  # then the other threads have stopped, perhaps with a mutex
+            self._end_calls()
+        with nullcontext() if sys.is_finalizing() else self._mutex:
             idle, self._idle = self._idle, []
             while idle:
                 idle.pop().close()
@@ -116,6 +111,19 @@ class ConnectionPool:
         is_other = not sys.is_finalizing() and thread not in (None, threading.current_thread())
         if thread is not None and is_other and thread.is_alive() and not is_in_hub():
             thread.join(CLOSING_S + self.timeout_us / 1_000_000)
+
+    def _end_calls(self) -> None:
+        with self._mutex:
+            self._calls.admit_all()
+            self._updates.admit_all()
+            for connection in list(self._busy):
+                connection.wake()
+            # A call may be in a function of the user. Then it closes its connection at its end.
+            own = {threading.get_ident()}
+            self._changed.wait_for(
+                lambda: own.issuperset(self._busy.values()) or is_in_hub(),
+                self.timeout_us / 1_000_000,
+            )
 
     def run(
         self, call: Callable[Concatenate[Caller, P], Steps[T]], *args: P.args, **kwargs: P.kwargs
@@ -162,12 +170,13 @@ class ConnectionPool:
         is_closing = self._closing.is_set
         with self._turn(self._updates, update.key, update.timeout_us) as turn:
             update.has_waited = turn.waited_us > 0
+            until_us = turn.stalled_since_us
             while True:
                 self.run_in_turn(update_calls.read, update, update.left_us())
-                turn.computing_since_us = clock.now_us()
+                turn.stalled_since_us = clock.now_us()
                 if not update.compute(is_closing):
                     return update.entry
-                turn.computing_since_us = None
+                turn.stalled_since_us = until_us
                 if self.run_in_turn(update_calls.write, update, update.left_us()):
                     return update.entry
                 self.run(update_calls.pause, update)
@@ -183,26 +192,28 @@ class ConnectionPool:
     @contextmanager
     def _turn(self, turns: Turns, name: bytes, timeout_us: int) -> Iterator[Turn]:
         """Wait for a turn, and have it during the block. Raises Unavailable."""
-        turn = Turn(name, threading.get_ident())
+        turn = Turn(name, threading.get_ident(), stalled_since_us=clock.now_us() + timeout_us)
         try:
-            with self._changed:
+            with self._mutex:
                 self._check_is_open()
                 turns.join(turn)
             if not turn.is_due and not is_in_hub():
                 self._wait(turns, turn, timeout_us)
             yield turn
         finally:
-            with self._changed:
+            with self._mutex:
                 turns.leave(turn)
 
     def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> None:
-        began_us, closing, is_due = clock.now_us(), self._closing, threading.Event()
-        turn.wake, limit_s = is_due.set, waiting_s(timeout_us)
+        # Not an Event, whose `set` must not be interrupted by a signal handler that does the same.
+        began_us, closing, waiter = clock.now_us(), self._closing, threading.Lock()
+        waiter.acquire()
+        turn.wake, limit_s = partial(_release, waiter), waiting_s(timeout_us)
         step_s = limit_s / CHECK_COUNT if turns is self._updates else limit_s
         while not turn.is_due and (left_s := limit_s - turn.waited_us / 1_000_000) > 0:
-            if not is_due.wait(min(left_s, step_s)):
-                with self._changed:
-                    turns.pass_slow_function(turn.name, began_us + turn.waited_us)
+            if not waiter.acquire(timeout=min(left_s, step_s)):
+                with self._mutex:
+                    turns.pass_stalled(turn.name, began_us + turn.waited_us)
             turn.waited_us = clock.now_us() - began_us
         turns.check(turn, timeout_us, is_closed=closing.is_set())
 
@@ -212,14 +223,14 @@ class ConnectionPool:
         A signal handler cannot, because it may have interrupted the owner of a mutex. It runs in
         the main thread, or under gevent within a call of any greenlet.
         """
-        with self._changed:
+        with self._mutex:
             others = (threading.main_thread().ident, *self._busy.values())
         own = threading.get_ident()
         return own not in others and own not in self._sharing_threads and can_start_thread()
 
     def _share(self, call: SharedCall[T]) -> Multiplexer | None:
         """Give a call to the multiplexer and return that, or None if its thread cannot start."""
-        with self._changed:
+        with self._mutex:
             self._check_is_open()
             if self._multiplexer is None:
                 new = Multiplexer(self._lend())
@@ -235,12 +246,12 @@ class ConnectionPool:
         try:
             while True:
                 multiplexer.connection.run(multiplexer.serve(IDLE_US))
-                with self._changed:
+                with self._mutex:
                     if not multiplexer.new_calls:
                         self._multiplexer = None
                         return
         except BaseException as error:  # noqa: BLE001  # the calls raise it
-            with self._changed:
+            with self._mutex:
                 self._multiplexer = None
             multiplexer.fail(error)
         finally:
@@ -250,7 +261,7 @@ class ConnectionPool:
         """Close idle connections when their time is over, until only one is left."""
         left_us = 0
         while not closing.wait(left_us / 1_000_000):
-            with self._changed:
+            with self._mutex:
                 if len(self._idle) <= 1:
                     self._has_idle_thread = False
                     return
@@ -260,7 +271,7 @@ class ConnectionPool:
 
     def end_streams(self) -> None:
         """Tell the nodes which streams have ended. Busy connections do that after their call."""
-        with self._changed:
+        with self._mutex:
             while connection := next((one for one in self._idle if one.streams.ended), None):
                 self._idle.remove(connection)  # a signal handler may make a call meanwhile
                 self._busy[connection] = threading.get_ident()
@@ -283,7 +294,7 @@ class ConnectionPool:
 
     def _lend(self, stream: Stream | None = None) -> ClusterConnection:
         """Return the connection that has `stream`, the one that was used last, or a new one."""
-        with self._changed:
+        with self._mutex:
             self._check_is_open()
             try:
                 connection = self._take_idle(stream)
@@ -314,7 +325,7 @@ class ConnectionPool:
                 keep_untouched(connection)
 
     def _take_back(self, connection: ClusterConnection, is_usable: bool) -> None:
-        with self._changed:
+        with self._mutex:
             del self._busy[connection]
             if is_usable and not self._closing.is_set():
                 connection.idle_since_us = clock.now_us()
@@ -327,7 +338,7 @@ class ConnectionPool:
 
     def renewed_leases(self) -> RenewedLeases:
         """Return the leases of this client. The first call starts the thread that renews them."""
-        with self._changed:
+        with self._mutex:
             if self._lease_thread is None and not self._closing.is_set():
                 check_threads_can_wait()
                 connection = ClusterConnection(
@@ -381,6 +392,11 @@ class ConnectionPool:
                 on_lost(loss)
 
         return report
+
+
+def _release(waiter: threading.Lock) -> None:
+    with suppress(RuntimeError):  # it was woken before
+        waiter.release()
 
 
 def _start_thread(function: Callable[[T], None], argument: T) -> int:

@@ -229,3 +229,22 @@ def test_a_long_call_forgets_its_old_requests(monkeypatch):
     assert forgotten == [1]
     ids.clear()
     assert forgotten == [1, 2, 3]
+
+
+def test_a_signal_handler_may_close_the_client_while_a_turn_is_passed_on(own, threads):
+    def handler(frame, event, _):
+        if event == "call" and frame.f_code.co_name in ("notify_all", "_release"):
+            own.close()
+
+    def function(entry):
+        later.append(threads.submit(own.update, "n", add_one))
+        wait_until(lambda: own._pool._updates._queues[b"n"][-1].wake)
+        sys.setprofile(handler)
+        return entry
+
+    later = []
+    try:
+        own.update("n", function)
+    finally:
+        sys.setprofile(None)
+    assert "closed" in str(later[0].exception(30))
