@@ -80,6 +80,8 @@ def read(caller: Caller, update: Update, timeout_us: int) -> Steps[None]:
     try:
         update.entry = yield from key_value_calls.get(caller, update.key, timeout_us)
     except Timeout as error:  # to the program, Timeout would mean that it may be written
+        if caller.is_closing():
+            raise Unavailable("the client was closed") from error
         raise update.failure("the leader did not answer a read in time") from error
 
 

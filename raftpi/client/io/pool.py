@@ -197,7 +197,8 @@ class ConnectionPool:
             with self._mutex:
                 self._check_is_open()
                 turns.join(turn)
-            if not turn.is_due and not is_in_hub():
+            # A signal handler may have interrupted this thread while it had the mutex.
+            if not (turn.is_due or is_in_hub() or self._mutex._is_owned()):  # type: ignore[attr-defined]
                 self._wait(turns, turn, timeout_us)
             yield turn
         finally:
