@@ -190,7 +190,8 @@ class ScrubStatus:
     In this pass, `done_bytes` of about `total_bytes` were read. `pass_count` passes are complete,
     and the last one ended `passed_us_ago` (-1 if there was none). `rot_count` damaged places were
     found since the start, and `last_rot` describes the last one. `NodeStatus.needs_person` reports
-    damage that is not repaired yet.
+    damage that is not repaired yet. `unacknowledged_count` damaged places were found on this disk
+    since the last `raftpi doctor --acknowledge`, also before the start.
     """
 
     pass_us: int = 0
@@ -200,6 +201,26 @@ class ScrubStatus:
     passed_us_ago: int = -1
     rot_count: int = 0
     last_rot: str = ""
+    unacknowledged_count: int = 0
+
+
+@frozen_dataclass(kw_only=True)
+class ReportStatus:
+    """What the timer that checks the cluster has reported on this board.
+
+    - `written_us_ago`: the age of the report. -1 if the timer has never run here
+    - `compared_us_ago`: the age of the last complete comparison of the replicas, or -1
+    - `differing`: the ids of the replicas that differed then, in hexadecimal digits
+    - `has_majority`: false if no majority had equal data; then `differing` has all compared ones
+    - `check_failure`, `delivery_failure`: why the last check or the last message failed, or empty
+    """
+
+    written_us_ago: int = -1
+    compared_us_ago: int = -1
+    differing: tuple[str, ...] = ()
+    has_majority: bool = True
+    check_failure: str = ""
+    delivery_failure: str = ""
 
 
 @frozen_dataclass(kw_only=True)
@@ -228,7 +249,8 @@ class NodeStatus:
     - `watch_count`: how many watches wait for changes on this node
     - `silent`: the names of the members that were not heard for a minute: on the leader those that
       it does not hear, on a node that is cut off all that it does not hear
-    - `silent_us`: the longest silence among these members
+    - `silent_us`: the longest silence among these members. `silent_at_least`: whether it may be
+      longer, because this node has not heard that member since its own start or election
     - `spare_count`: how many more voters may fail before writes stop. Only the leader knows it, -1
       means unknown
     - `longest_ttl_ms`: the longest time to live of a lease that has ever requested a lock, as far
@@ -237,6 +259,11 @@ class NodeStatus:
       leader knows it, -1 means unknown
     - `backup_us_ago`: the age of this cluster's newest backup on this board, -1 if there is none or
       all have dates in the future; `backup_count`: how many there are, of all clusters
+    - `backup_expected_us`: for how long, at least, this board is configured to make backups, or -1
+      if it is not; `backup_failure`: what is wrong with their directory, or empty
+    - `certificate_left_us`: the time until the gateway's certificate expires, 0 if it has expired,
+      -1 if there is none; `certificate_failure`: why its files cannot be used, or empty
+    - `recent_term_count`: how often this process saw the term change in the last 15 minutes
     - `committed_voter`: whether it is a voter in the committed configuration and in the latest one
     - `in_doubt`: whether it may lack data that it had confirmed, and so does not vote
     - `reaches_leader`: false if its own connection to the leader that it hears is not open, or the
@@ -316,6 +343,13 @@ class NodeStatus:
     configured_timing: str = ""
     data_in_memory: bool = False
     replaced_clusters: tuple[str, ...] = ()
+    silent_at_least: bool = True
+    backup_expected_us: int = -1
+    backup_failure: str = ""
+    certificate_left_us: int = -1
+    certificate_failure: str = ""
+    recent_term_count: int = 0
+    report: ReportStatus = field(default_factory=ReportStatus)
 
 
 @frozen_dataclass(kw_only=True)
@@ -351,6 +385,9 @@ def unpack_status(data: bytes) -> NodeStatus:
         values["silent"] = tuple(str(name) for name in values.get("silent", ()))
         values["access"] = {str(k): str(v) for k, v in dict(values.get("access", {})).items()}
         values["replaced_clusters"] = tuple(map(str, values.get("replaced_clusters", ())))
+        report = _known_fields(ReportStatus, values.get("report", {}))
+        report["differing"] = tuple(map(str, report.get("differing", ())))
+        values["report"] = ReportStatus(**report)
         return NodeStatus(**values)
     except (ValueError, TypeError, KeyError, msgpack.UnpackException) as error:
         raise ProtocolError(f"not a status: {error}") from error
@@ -399,6 +436,6 @@ _NAMES: dict[type, tuple[str, ...]] = {
     kind: tuple(one.name for one in fields(kind))
     for kind in (
         *(NodeStatus, PeerStatus, SyncStatus, CommitStatus, EntryTimes, WearStatus),
-        ScrubStatus,
+        *(ScrubStatus, ReportStatus),
     )
 }

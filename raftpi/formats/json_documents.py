@@ -188,6 +188,7 @@ def cluster_document(
         },
         "silent": list(observer.silent) if observer else [],
         "silent_ms": observer.silent_us // 1000 if observer else 0,
+        "silent_at_least": bool(observer and observer.silent and observer.silent_at_least),
         "commit_index": max((status.commit_index for status in statuses), default=0),
         "nodes": [
             _node(node_id, views[node_id], info, highest_index_for(views[node_id].status, statuses))
