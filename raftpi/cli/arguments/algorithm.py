@@ -55,6 +55,11 @@ def add_sim(commands: Commands) -> None:
         help="check that followers catch up and watches go on, with narrow links and slow nodes",
     )
     sim.add_argument(
+        "--compare",
+        action="store_true",
+        help="check that comparing the replicas finds a flipped bit, and raises no false alarm",
+    )
+    sim.add_argument(
         "--without",
         metavar="KINDS",
         help="kinds of faults to leave out, separated by commas, like power,loss",

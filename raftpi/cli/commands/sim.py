@@ -57,6 +57,7 @@ def _overrides(arguments: "Namespace") -> PlanOverrides:
         coordination=arguments.coordination,
         recovery=arguments.recovery,
         progress=arguments.progress,
+        compare=arguments.compare,
     )
 
 

@@ -298,7 +298,7 @@ def _limits_us(caller: Caller, state: WatchState, wait_us: int, until_us: int) -
 
 def _follow(caller: Caller, state: WatchState, wait_us: int, until_us: int) -> Steps[None]:
     """Receive the changes that the node knows, or wait for the next one."""
-    watched = yield from _changes(caller, state, state.position(), wait_us, until_us)
+    watched = yield from ask_changes(caller, state, state.position(), wait_us, until_us)
     if watched is not None:
         _take(state, watched)
 
@@ -377,11 +377,11 @@ class PagedRead:
         Return False if the node does not answer, or does not know the changes in between any more.
         """
         if self.revision >= self._page_revision:
-            page = yield from _page(caller, state, self._read_to, self.revision, until_us)
+            page = yield from ask_page(caller, state, self._read_to, self.revision, until_us)
             if page is not None:
                 self._take_page(page, state.state_limit_bytes)
         else:
-            watched = yield from _changes(caller, state, self.revision, 0, until_us)
+            watched = yield from ask_changes(caller, state, self.revision, 0, until_us)
             if watched is not None and watched.is_reset:
                 return False
             if watched is not None:
@@ -446,17 +446,19 @@ def _exists(item: KeyChange | LockState) -> bool:
     return item.token > 0 or item.waiting_count > 0
 
 
-def _changes(
+def ask_changes(
     caller: Caller, state: WatchState, after: int, wait_us: int, until_us: int
 ) -> Steps[Watched | None]:
+    """Return the changes after a revision, or None if the node of the watch does not answer."""
     request = state.request(after, wait_us)
     reply = yield from _ask(caller, state, request, wait_us, until_us)
     return None if reply is None else unpack_watched(reply.body)
 
 
-def _page(
+def ask_page(
     caller: Caller, state: WatchState, after_name: bytes, revision: int, until_us: int
 ) -> Steps[StatePage | None]:
+    """Return a page at this revision or a newer one, or None if the node does not send it."""
     request = StateRequest(
         request_id=0,
         kind=state.kind,

@@ -105,6 +105,7 @@ class SimulationPlan:
     `coordination`, the clients use watches, leases, locks and transactions. `data_limit_bytes` and
     `history_count`: see `SimulationContext`. With `recovery_count`, an operator replaces the
     cluster so many times, from a backup or from a data directory. `turn_cost`: see `Budget`.
+    With `compare`, the run checks the comparison of replicas.
     """
 
     seed: int
@@ -134,6 +135,7 @@ class SimulationPlan:
     recovery_count: int = 0
     progress: ProgressPlan | None = None
     turn_cost: int = TURN_COST
+    compare: bool = False
 
     @property
     def time_scale(self) -> float:
@@ -356,6 +358,34 @@ def with_progress_and_coordination(seed: int) -> SimulationPlan:
     return replace(mixed, rates=plan.rates)
 
 
+def with_comparison(seed: int) -> SimulationPlan:
+    """Return the plan of a seed for a short run that compares replicas, see `comparison_run.py`."""
+    drawn = draw(seed, "wired")
+    plan = with_coordination(drawn)
+    workload = plan.coordination
+    assert workload is not None
+    return replace(
+        plan,
+        compare=True,
+        boards=SeededRandom(f"plan {seed} comparison").pick((3, 3, 3, 5)),
+        spares=0,
+        sync_us=plan.sync_us * 2,
+        faults_us=workload.ttl_us * 5 // 4,
+        rates=tuple((kind, rate / 2 * (kind in PROGRESS_KINDS)) for kind, rate in drawn.rates),
+        combination_count=0,
+        data_limit_bytes=0,
+        workload=replace(plan.workload, clients=0),
+        coordination=replace(
+            workload,
+            writers=1,
+            watchers=0,
+            value_bytes=8,
+            fault_us=0,
+            think_us=workload.ttl_us // 15,
+        ),
+    )
+
+
 def _rate(rng: SeededRandom, most: float) -> float:
     """Draw a rate; it is often 0, so that some runs have only one kind of fault."""
     return round(most * rng.random(), 3) if rng.happens(0.6) else 0.0
@@ -419,7 +449,7 @@ class PlanOverrides:
 
     With `coordination`, the clients use watches, leases, locks and transactions. With `recovery`
     they do so too, and an operator restores backups and recovers the cluster. With `progress`,
-    links are narrow and nodes slow.
+    links are narrow and nodes slow. With `compare`, the replicas are compared.
     """
 
     without: tuple[str, ...] = ()
@@ -429,10 +459,17 @@ class PlanOverrides:
     coordination: bool = False
     recovery: bool = False
     progress: bool = False
+    compare: bool = False
 
     def apply(self, plan: SimulationPlan) -> SimulationPlan:
         """Return the changed plan. Raises UsageError for values that no cluster can have."""
-        if self.progress:
+        if self.compare:
+            if self.recovery or self.progress:
+                raise UsageError("--compare cannot be combined with --recovery or --progress")
+            if self.boards in (1, 2):
+                raise UsageError("--compare needs at least 3 boards, so that a majority is equal")
+            plan = with_comparison(plan.seed)
+        elif self.progress:
             if self.recovery:
                 raise UsageError("--progress cannot be combined with --recovery")
             if self.boards in (1, 2):
@@ -460,6 +497,7 @@ class PlanOverrides:
         options = " --coordination" if self.coordination else ""
         options += " --recovery" if self.recovery else ""
         options += " --progress" if self.progress else ""
+        options += " --compare" if self.compare else ""
         options += f" --without {','.join(self.without)}" if self.without else ""
         options += f" --boards {self.boards}" if self.boards else ""
         options += f" --clients {self.clients}" if self.clients else ""

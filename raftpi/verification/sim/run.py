@@ -18,6 +18,7 @@ from raftpi.verification.recording import Document
 from raftpi.verification.sim.client import VirtualClient
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.combinations import Combinations
+from raftpi.verification.sim.comparison_run import ComparisonRun
 from raftpi.verification.sim.coordination_client import CoordinationClient
 from raftpi.verification.sim.coordination_run import CoordinationRun
 from raftpi.verification.sim.faults import Faults
@@ -155,6 +156,9 @@ class SimulationRun:
         if plan.coordination is not None:
             self._coordination = CoordinationRun(self.cluster, plan, plan.coordination)
         self._progress = ProgressRun(self.cluster, plan, self.history) if plan.progress else None
+        self._comparison = None
+        if self._coordination is not None and plan.compare:
+            self._comparison = ComparisonRun(self.cluster, plan, self._coordination)
         self._recovery = None
         if self._coordination is not None and plan.recovery_count:
             # The playground leaves out `fsck`, which only these runs need.
@@ -183,6 +187,9 @@ class SimulationRun:
                 for number in range(1, self.plan.workload.clients + 1)
             ]
         self.faults.begin()
+        if self._comparison is not None:
+            self._comparison.run(self._stop_all_faults)
+            return
         if self._recovery is not None:
             self._recovery.run()
         else:
@@ -206,7 +213,9 @@ class SimulationRun:
 
     @property
     def operation_count(self) -> int:
-        """The number of operations whose result was checked."""
+        """The number of operations whose result was checked, or of complete comparisons."""
+        if self._comparison is not None:
+            return self._comparison.complete_count
         return len(self.history) if self._coordination is None else self._answered_count()
 
     # --- the parts of a run -----------------------------------------------------------------
@@ -455,7 +464,7 @@ def _smaller_runs(seed: int, best: ShrinkResult) -> Iterator[PlanOverrides]:
     for clients in (1, plan.workload.clients // 2, plan.workload.clients - 1):
         if 0 < clients < plan.workload.clients:
             yield replace(now, clients=clients)
-    for boards in (3, 5) if now.progress else (1, 3, 5):
+    for boards in (3, 5) if now.progress or now.compare else (1, 3, 5):
         if boards < plan.boards:
             yield replace(now, boards=boards)
     last_us = best.report.virtual_us
