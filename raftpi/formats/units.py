@@ -4,19 +4,12 @@ import math
 import re
 
 from raftpi.errors import UsageError
+from raftpi.system.durations import in_fitting_unit
+from raftpi.system.durations import shown_duration as shown_duration
 
 # A name stands before those that are its end.
 _UNITS_S = {"us": 1e-6, "ms": 0.001, "s": 1, "min": 60, "m": 60, "h": 3600, "d": 86_400}
 DURATION_HINT = "write seconds, or a number with ms, s, m, h or d, like 30s"
-# The name of a unit, its length, and the number from which the next unit is used.
-_SHOWN_DURATIONS_US = (
-    ("µs", 1, 1000),
-    ("ms", 1000, 1000),
-    ("s", 1_000_000, 120),
-    ("min", 60_000_000, 120),
-    ("h", 3_600_000_000, 48),
-    ("days", 86_400_000_000, math.inf),
-)
 _SHOWN_SIZES_BYTES = (
     ("B", 1, 1000),
     ("KB", 10**3, 1000),
@@ -46,11 +39,6 @@ def parse_duration_s(text: str) -> float:
     return total_s
 
 
-def shown_duration(duration_us: int, *, decimals: int = 1) -> str:
-    """Return a rounded duration in µs, ms, s, min, h or days, such as `4.2 ms`."""
-    return _in_fitting_unit(duration_us, _SHOWN_DURATIONS_US, decimals)
-
-
 def shown_bytes(size_bytes: int) -> str:
     """Return a rounded size in units of 1000 bytes, as on the label of an SD card: `1.1 MB`.
 
@@ -59,19 +47,9 @@ def shown_bytes(size_bytes: int) -> str:
     for name, unit_bytes in _BINARY_SIZES_BYTES:
         if size_bytes >= unit_bytes and size_bytes.bit_count() == 1:
             return f"{size_bytes // unit_bytes} {name}"
-    return _in_fitting_unit(size_bytes, _SHOWN_SIZES_BYTES, 1)
+    return in_fitting_unit(size_bytes, _SHOWN_SIZES_BYTES, 1)
 
 
 def one_word(shown: str) -> str:
     """Return a shown duration or size without its blank, for a table whose columns have none."""
     return shown.replace(" ", "")
-
-
-def _in_fitting_unit(amount: int, units: tuple[tuple[str, int, float], ...], decimals: int) -> str:
-    """Return the amount in the first unit that fits; decimals only below 100, and not `.0`."""
-    for name, length, limit in units:  # noqa: B007 (the last limit is infinite)
-        number = amount / length
-        number = round(number, decimals if number < 100 else 0)
-        if number < limit:
-            break
-    return f"{number:.15g} {name}"

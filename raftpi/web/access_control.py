@@ -32,14 +32,14 @@ from raftpi.formats.endpoint import parse_endpoint
 from raftpi.rights import refused_by
 from raftpi.system.systemd import Journal
 from raftpi.web import cors
-from raftpi.web.endpoint import NODE_READINESS
+from raftpi.web.endpoint import CLUSTER_HEALTH, NODE_READINESS
 from raftpi.web.large_bodies import UPLOADS_BYTES, WAIT_S, ByteBudget
 from raftpi.web.token_guard import TokenGuard
 from raftpi.web.tokens import ADMIN, READ, Token, Tokens
 
 REQUESTS_PER_S, REQUEST_BURST_COUNT = 200, 600
 # Limits for the journal lines of each kind, so that many requests do not wear out the SD card.
-LINES_PER_S, LINE_BURST_COUNT, LINE_CHARS = 0.1, 20, 300
+LINES_PER_S, LINE_BURST_COUNT, LINE_CHARS = 1 / 1800, 20, 300
 STREAM_COUNT = 32
 WRONG_TOKEN_S = 1.0
 TOKEN_FILE_S = 1.0
@@ -140,6 +140,10 @@ class AccessControl:
             return
         try:
             self._check(scope, headers, client, is_named_origin=bool(origin))
+            if path == CLUSTER_HEALTH and method in READ_METHODS and self._is_anonymous(headers):
+                state.update(user="", role=READ, is_anonymous=True)
+                await self._app(scope, replayed(b"", receive), send_with_headers)
+                return
             token = await self._identify(scope, headers, receive, may_log_in=not origin)
             await self._serve(scope, headers, token, receive, send_with_headers)
         except GuardResponse as answer:
@@ -172,6 +176,9 @@ class AccessControl:
         while self._tokens is not None:
             await asyncio.sleep(TOKEN_FILE_S)
             self._tokens.refresh()
+
+    def _is_anonymous(self, headers: Mapping[bytes, bytes]) -> bool:
+        return self._tokens is not None and not token_in_headers(headers)
 
     def _named_origin(self, scope: Scope, headers: Mapping[bytes, bytes]) -> bytes:
         """Return the origin if another website sent the request and may do so, or else b""."""
@@ -336,7 +343,7 @@ class AccessControl:
         self._log(str(status), f"rejected a request from {client}: {reason}", "warning", client)
 
     def _log(self, kind: str, text: str, severity: str, client: str) -> None:
-        """Write a line to the journal, unless there were many of this kind just now."""
+        """Write a line to the journal, unless there were many of this kind recently."""
         if self._lines.wait_s(kind):
             self._skipped_lines[kind] += 1
             return

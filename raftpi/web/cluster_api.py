@@ -9,9 +9,11 @@ from raftpi.errors import Refused, UsageError
 from raftpi.health.readiness import why_not_ready
 from raftpi.web.endpoint import (
     ANY,
+    CLUSTER_HEALTH,
     COUNT,
     NODE_READINESS,
     NUMBER,
+    PROBLEM_TYPE,
     TEXT,
     ApiOperation,
     JsonResponse,
@@ -88,6 +90,20 @@ async def health(_request: Request) -> Response:
     return JsonResponse({"status": "alive"})
 
 
+async def cluster_health(request: Request) -> Response:
+    """Report whether the whole cluster is healthy. The reasons need a token."""
+    gateway = gateway_of(request)
+    await gateway.feed.wait_for_leader()
+    found = await gateway.feed.health.current(gateway.client)
+    document = found.document()
+    if getattr(request.state, "is_anonymous", False):
+        del document["problems"]
+    if found.is_healthy:
+        return JsonResponse(document)
+    error = {"type": "about:blank", "title": "Service Unavailable", "status": 503}
+    return JsonResponse(document | error | {"detail": found.headline}, 503, media_type=PROBLEM_TYPE)
+
+
 async def readiness(request: Request) -> Response:
     """Report whether the cluster accepts writes."""
     feed = gateway_of(request).feed
@@ -160,6 +176,17 @@ ENDPOINTS = (
         allows_limited=True,
         summary="Whether this gateway runs",
         response=ANY,
+    ),
+    ApiOperation(
+        path=CLUSTER_HEALTH,
+        handler=cluster_health,
+        allows_limited=True,
+        summary="Whether the whole cluster is healthy; with a token, also why not",
+        response=object_schema(
+            {"problems": list_of(object_schema(id=TEXT, reason=TEXT, remedy=TEXT))},
+            state=TEXT,
+            summary=TEXT,
+        ),
     ),
     ApiOperation(
         path="/readyz",

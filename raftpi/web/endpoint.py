@@ -40,6 +40,8 @@ JSON_TYPE, PROBLEM_TYPE = "application/json", "application/problem+json"
 ACCESS_ERRORS = (401, 403, 408, 413, 421, 429, 503)
 # The probe that needs no token. The access control and the tracing let it pass.
 NODE_READINESS = "/readyz/node"
+# Without a token, this tells the state of the cluster, but no reasons.
+CLUSTER_HEALTH = "/healthz/cluster"
 # How many requests may call the cluster at the same time. Each may hold a large value, and each
 # write that is under way needs a session of its own in the cluster.
 CALL_COUNT = 40

@@ -39,6 +39,7 @@ from raftpi.formats.json_documents import (
 )
 from raftpi.rights import Rights
 from raftpi.status import NodeStatus
+from raftpi.web.health_check import HealthCheck
 from raftpi.web.live_data import ALL, LiveData, Prefixes
 from raftpi.web.watches import SharedWatches
 
@@ -95,6 +96,7 @@ class DashboardFeed:
         self.publish = publish
         self.drill: Callable[[], DrillState | None] = lambda: None
         self.has_subscribers = False
+        self.health = HealthCheck(clock_us)
         self._source = source
         self._infos = infos
         self._home = home
@@ -169,7 +171,9 @@ class DashboardFeed:
     def cluster(self) -> Document:
         """Return the current state of the whole cluster."""
         at_ms = self._clock_us() // 1000
-        return cluster_document(self._views, self._infos, home=self._home, at_ms=at_ms)
+        document = cluster_document(self._views, self._infos, home=self._home, at_ms=at_ms)
+        health = self.health.latest
+        return document | {"health": None if health is None else health.document()}
 
     def all_statuses(self) -> Document:
         """Return the full status of the board's own node, with those of all nodes in `nodes`."""
@@ -301,6 +305,7 @@ class EventSubscribers:
         feed.publish = self.publish
         self._client, self._watches = client, watches
         self._live_data: dict[Prefixes, LiveData] = {}
+        self._health_task: asyncio.Task[None] | None = None
 
     def publish(self, event: str, data: str) -> None:
         """Send an event of the feed to the subscribers who may see it."""
@@ -347,6 +352,8 @@ class EventSubscribers:
             self._live_data[prefixes].start()
         for event, document in self._live_data[prefixes].documents().items():
             subscriber.pending.append(f"event: {event}\ndata: {_json(document)}\n\n")
+        if not self._subscribers:
+            self._health_task = self._feed.health.follow(self._client)
         subscriber.cluster = _json(self._feed.cluster())[1:]
         self._subscribers.add(subscriber)
         self._feed.has_subscribers = True
@@ -356,6 +363,8 @@ class EventSubscribers:
         """Send no more events to this subscriber."""
         self._subscribers.discard(subscriber)
         self._feed.has_subscribers = bool(self._subscribers)
+        if self._health_task is not None and not self._subscribers:
+            self._health_task.cancel()
         if not self._with(subscriber.prefixes):
             self._live_data.pop(subscriber.prefixes).stop()
 

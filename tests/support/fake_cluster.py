@@ -94,6 +94,7 @@ class FakeClient:
         self.renewed: list[int] = []
         self.watch_count = 0
         self.is_stale = False
+        self.statuses = [make_status(node_id) for node_id in INFOS]
         self._pool = SimpleNamespace(run=self._run, timeout_us=5_000_000, is_closed=False)
         self._has_changed = asyncio.Event()
 
@@ -225,6 +226,9 @@ class FakeClient:
         return Stamp(
             session_id=1, sequence=self.index, first_pending=self.index, began_index=self.index - 1
         )
+
+    async def survey(self, *, timeout_s: float) -> list[NodeStatus]:
+        return self.statuses
 
     async def identify(self, node: str, duration_s: float) -> None:
         self._fail()

@@ -8,6 +8,16 @@ def add_status(commands: Commands) -> None:
     status = command(
         commands, "status", text, "raftpi status --watch", "raftpi.cli.commands.status:status"
     )
+    status.add_argument(
+        "--check",
+        action="store_true",
+        help="say whether the cluster is healthy (exit code 0), needs attention (1) or is down (4)",
+    )
+    status.add_argument(
+        "--compare",
+        action="store_true",
+        help="like --check, but also read all keys from every node and compare them",
+    )
     status.add_argument("--watch", action="store_true", help="repeat until Ctrl-C")
     status.add_argument(
         "--wear",

@@ -3,15 +3,14 @@ import { formatCount, help, html, PageElement, request, resourceUrl, state } fro
 
 const PHASES = { before: 'Preparing', fault: 'Fault active', after: 'Recovering', judging: 'Checking the result' };
 const RETRY_MS = 2000;
-const SWITCHED_OFF = html`Fault injection is switched off. On your computer, start a second cluster with
+const SWITCHED_OFF = html`<details class="quiet"><summary>Fault injection is switched off</summary>On your computer, start a second cluster with
   <code>raftpi cluster start --chaos --dir drills</code>, and open its dashboard. On boards, set <code>raftpi_chaos: true</code> in the inventory,
-  or <code>chaos.enabled = true</code> in raftpi.toml.`;
+  or <code>chaos.enabled = true</code> in raftpi.toml.</details>`;
 
 /** Return why no drill can be started now, or an empty string. */
 function obstacle({ cluster, isDisconnected }) {
   if (isDisconnected) return 'The gateway does not answer.';
-  if (!cluster.can.break) return 'Only an admin may inject faults.';
-  return cluster.chaos ? '' : SWITCHED_OFF;
+  return cluster.can.break ? '' : 'Only an admin may inject faults.';
 }
 
 const currentTerm = ({ term, nodes }) => ({ term, preVotes: nodes.reduce((sum, node) => sum + node.pre_vote_count, 0) });
@@ -148,14 +147,15 @@ customElements.define('raft-drills', class extends PageElement {
   view() {
     const { cluster, drill } = state;
     if (!cluster) return '';
-    if (cluster.can.prefixes) return html`<p class="notice">${obstacle(state)}</p>`;
+    if (cluster.can.prefixes) return html`<p class="quiet">${obstacle(state)}</p>`;
+    if (!cluster.chaos) return SWITCHED_OFF;
     if (!this.isLoaded) this.loadCatalogue();
     if (!drill) this.hiddenId = 0; // a restarted gateway numbers its drills from 1 again
     const now = currentTerm(cluster);
     if (drill?.phase === 'before') this.termBefore = now;
     const before = this.termBefore;
     const isShown = drill && drill.id !== this.hiddenId && (drill.verdict || drill.phase !== 'ended');
-    return html`<p class="notice" role="alert">${this.errorText}</p>
+    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.errorText}</p>
       ${isShown ? drillView(
         drill,
         // Without pre-vote, each of these pre-votes would have been an election with a new term.

@@ -8,10 +8,11 @@ import { formatCount, help, html, PageElement, state } from './gateway.js';
 const HALF_DAY_MS = 43_200_000;
 
 /** Return since when a member has been silent, such as "22:14" or "21 Dec, 22:14", by the browser's clock. */
-function silentSince({ at_ms: atMs, silent_ms: silentMs }) {
+function silentSince({ at_ms: atMs, silent_ms: silentMs, silent_at_least: isAtLeast }) {
   const day = silentMs < HALF_DAY_MS ? {} : { day: 'numeric', month: 'short' };
-  return new Date(Date.now() - (state.nowMs() - atMs) - silentMs)
+  const time = new Date(Date.now() - (state.nowMs() - atMs) - silentMs)
     .toLocaleString('en-GB', { ...day, hour: '2-digit', minute: '2-digit' });
+  return isAtLeast ? `at least ${time}` : time;
 }
 
 const listOf = (names) => new Intl.ListFormat('en-GB').format(names);

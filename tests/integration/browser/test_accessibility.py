@@ -12,7 +12,6 @@ from tests.integration.browser.dashboard import Dashboard, drill_title
 pytestmark = pytest.mark.slow
 
 OpenDashboard = Callable[..., Dashboard]
-TakeScreenshot = Callable[..., None]
 
 PHONE = {"width": 360, "height": 740}
 DISPLAYS = {
@@ -32,9 +31,7 @@ def test_axe_finds_no_problem(open_dashboard: OpenDashboard, options: dict[str, 
     assert not accessibility_problems(dashboard.page)
 
 
-def test_nothing_is_wider_than_a_phone(
-    open_dashboard: OpenDashboard, take_screenshot: TakeScreenshot
-) -> None:
+def test_nothing_is_wider_than_a_phone(open_dashboard: OpenDashboard) -> None:
     dashboard = open_dashboard(**DISPLAYS["phone"])
     dashboard.expect_healthy()
     expect(dashboard.page.get_by_role("radio", name=drill_title("kill-leader"))).to_be_visible()
@@ -42,7 +39,6 @@ def test_nothing_is_wider_than_a_phone(
     # Messages move down along the connections, not along the upper edge.
     message = dashboard.page.locator("[data-message]").first
     expect(message).not_to_have_css("transform", re.compile(r", 0\)$"))
-    take_screenshot(dashboard, "phone")
 
 
 def test_nothing_moves_for_users_who_prefer_reduced_motion(open_dashboard: OpenDashboard) -> None:

@@ -10,6 +10,7 @@ from threading import Thread
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from raftpi.health.cluster_health import assess
 from raftpi.status import NodeStatus
 from tests import ROOT
 from tests.integration.browser.test_led_patterns import StaticFiles
@@ -47,6 +48,7 @@ def open_page(chromium: Browser, url: str, *statuses: NodeStatus, **options: obj
     cluster = FakeCluster()
     cluster.status_feeds.disconnected = {1, 2, 3} - {status.id for status in statuses}
     cluster.publish(*statuses)
+    cluster.feed.health.latest = assess(statuses)
     can = {"can": {"write": True, "break": True}}
     events = {"past": cluster.feed.past(), "cluster": can | cluster.feed.cluster()}
     page = chromium.new_page(**options)  # type: ignore[arg-type]
@@ -67,6 +69,8 @@ def test_the_page_names_the_silent_member(
     expect(page.locator("[role=status]")).to_contain_text("pi1 leads")
     expect(page.locator('[data-node="3"]')).to_contain_text("silent since")
     expect(page.locator('[data-node="1"]')).to_contain_text("★ leader")
+    expect(page.locator("raft-health h2")).to_contain_text("needs attention")
+    expect(page.locator("raft-health li")).to_contain_text("check that it runs")
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
     page.screenshot(path=tmp_path / "silent.png", animations="disabled")
     page.close()
@@ -82,7 +86,10 @@ def test_the_page_says_how_many_more_may_fail(chromium: Browser, url: str) -> No
 
 
 def test_the_page_of_a_healthy_cluster_has_no_warning(chromium: Browser, url: str) -> None:
-    page = open_page(chromium, url, *map(make_status, (1, 2, 3)))
+    page = open_page(chromium, url, *(make_status(i, chaos=False) for i in (1, 2, 3)))
     expect(page.locator("[role=status]")).to_contain_text("pi1 leads")
     expect(page.locator("[role=status] .notice")).to_be_empty()
+    expect(page.locator("raft-health")).to_contain_text("The cluster is healthy")
+    drills = page.locator("raft-drills")
+    expect(drills).to_have_text("Fault injection is switched off", use_inner_text=True)
     page.close()

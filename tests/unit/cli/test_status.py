@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from raftpi.client import Offline
+from raftpi.health.replicas import Comparison, Replica
 from raftpi.transport.resolver import look_up, name_problem
 from tests.support.fake_client import FakeClient
 from tests.support.fake_network import fake_network
@@ -176,3 +177,27 @@ def test_the_cause_replaces_a_reason_about_the_name_but_no_other(
         client.surveyed = [replace(FOLLOWER, leader=0), named]
         code, _, err = run("status")
         assert (code, "has no IP address" in err, "recover" in err) == (4, True, False)
+
+
+@pytest.mark.parametrize(
+    ("found", "code", "state"),
+    [
+        ([LEADER, FOLLOWER], 0, "healthy"),
+        ([LEADER, FOLLOWER, SILENT], 1, "needs_attention"),
+        ([SILENT], 4, "down"),
+    ],
+)
+def test_check_ends_with_0_only_if_healthy(client, run, found, code, state) -> None:
+    client.surveyed = found
+    assert state.replace("_", " ") in run("status", "--check")[1]
+    result, out, _ = run("status", "--check", "--json")
+    assert (result, json.loads(out)["state"]) == (code, state)
+
+
+def test_compare_names_the_board_and_the_key(client, run, monkeypatch) -> None:
+    client.surveyed = [LEADER, FOLLOWER]
+    pi2 = (Replica(2, "pi2", 102),)
+    found = Comparison(compared=pi2, differing=pi2, first_key=b"boiler")
+    monkeypatch.setattr("raftpi.client.tools.comparison.compare_replicas", lambda _: found)
+    code, out, _ = run("status", "--compare")
+    assert (code, "the data of pi2 differs" in out, "'boiler'" in out) == (1, True, True)

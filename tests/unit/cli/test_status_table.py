@@ -2,7 +2,6 @@
 
 import json
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -106,21 +105,16 @@ def test_without_any_answer_the_endpoints_are_shown_as_offline() -> None:
 def test_the_notes_name_required_actions_and_a_missing_leader() -> None:
     lost = replace(FOLLOWER, condition="lost_memory", needs_person="its memory is gone")
     view = StatusView([lost], ALL)
-    assert view.notes() == [
-        "pi2 needs manual action: its memory is gone",
-        "no leader (1 of 3 nodes answer): start more. If they are lost for good, see `raftpi help "
-        "recover`",
-    ]
-    assert StatusView([lost, replace(lost, id=3)], ALL).notes()[-1] == (
-        "no leader (2 of 3 nodes answer)"
-    )
+    assert view.notes()[0].startswith("no leader (1 of 3 nodes answer): start more")
+    assert view.notes()[-1] == "pi2 needs manual action: its memory is gone"
+    assert "recover" not in StatusView([lost, replace(lost, id=3)], ALL).notes()[0]
     assert "red and yellow in turn" in view.lines()[2]
     assert "follower (lost_memory)" in view.lines()[2]
 
 
 def test_the_notes_name_injected_faults() -> None:
     view = StatusView([leader(), replace(FOLLOWER, mischief="500 ms late")], ALL)
-    assert view.notes() == ["pi2 has injected faults: 500 ms late"]
+    assert view.notes()[-1].startswith("pi2 has injected faults (500 ms late)")
 
 
 def test_of_two_leaders_the_one_of_the_newer_term_counts() -> None:
@@ -196,31 +190,6 @@ def test_the_notes_name_nodes_whose_memory_is_nearly_full() -> None:
     assert notes(900) == []
     assert "pi2" in notes(901)[0]
     assert "store.limit_bytes" in notes(1_000)[0]
-
-
-@pytest.mark.parametrize(
-    ("changes", "note"),
-    [
-        ({"spare_count": 1}, None),
-        ({"spare_count": 0}, "writes stop if one more board fails"),
-        (
-            {"spare_count": 0, "silent": ("pi3",), "silent_us": 720_000_000},
-            "pi3 silent for 12 min: writes stop if one more board fails",
-        ),
-        (
-            {"spare_count": 1, "voter_count": 5, "silent": ("pi3",), "silent_us": 61_000_000},
-            "pi3 silent for 61 s: 1 more may fail before writes stop",
-        ),
-        (
-            {"spare_count": 0, "backup_us_ago": 9_000_000_000},
-            "writes stop if one more board fails; newest backup: 2.5 h ago, on pi1",
-        ),
-        ({"spare_count": -1}, None),
-    ],
-)
-def test_one_line_tells_how_many_more_may_fail(changes: dict[str, Any], note: str | None) -> None:
-    status = replace(leader(), **{"voter_count": 3, **changes})
-    assert StatusView([status, FOLLOWER], ALL).notes() == ([note] if note else [])
 
 
 def test_the_newest_backup_of_all_boards_counts() -> None:

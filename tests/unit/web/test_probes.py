@@ -83,3 +83,15 @@ def test_hosts_names_further_hosts(host, status):
 def test_hosts_takes_only_a_list_of_names(hosts):
     with pytest.raises(ConfigurationError, match=r"raftpi.toml:4: web.hosts must be a list like"):
         config_with(hosts)
+
+
+def test_anybody_learns_the_health_but_the_reasons_need_a_token(cluster, guarded):
+    assert guarded.ask("GET", "/healthz/cluster").status == 200
+    cluster.client.statuses.pop()
+    assert guarded.ask("GET", "/healthz/cluster").status == 200  # no survey for each request
+    cluster.publish(*cluster.client.statuses, after_us=1_000_000)
+    reply = guarded.ask("GET", "/healthz/cluster")
+    assert (reply.status, b"needs_attention" in reply.body) == (503, True)
+    assert b"pi3" not in reply.body
+    assert b"silent:pi3" in guarded.ask("GET", "/healthz/cluster", token=guarded.read).body
+    assert guarded.ask("GET", "/healthz/cluster", token="wrong").status == 401

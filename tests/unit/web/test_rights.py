@@ -33,6 +33,7 @@ ROUTES = {
     "GET /static/{name:path}": [("/static/main.js", None, ANYBODY)],
     "GET /openapi.json": [("/openapi.json", None, ANYBODY)],
     "GET /healthz": [("/healthz", None, ANYBODY | {""})],
+    "GET /healthz/cluster": [("/healthz/cluster", None, ANYBODY | {""})],
     "GET /readyz": [("/readyz", None, ANYBODY)],
     "GET /readyz/node": [("/readyz/node", None, ANYBODY | {""})],
     "GET /client/status": [("/client/status", None, ANYBODY)],

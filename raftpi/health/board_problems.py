@@ -1,0 +1,90 @@
+"""What the status of one node says is wrong on its board. Limits are those of docs/alerts.yml."""
+
+from collections.abc import Iterator
+
+from raftpi.health.problem import Problem
+from raftpi.status import NEARLY_FULL_PERCENT, NodeStatus
+from raftpi.system.durations import DAY_US, HOUR_US, shown_duration
+
+LAG_US = 30_000_000
+SLOW_SYNC_US, HUNG_SYNC_US = 500_000, 10_000_000
+# With fewer syncs, a few slow ones during the start of the board would decide the percentile.
+ENOUGH_SYNC_COUNT = 500
+CERTIFICATE_WARNING_US = 14 * DAY_US
+# The timer runs every few minutes, but one run with a comparison may take long.
+CHECK_OVERDUE_US = 2 * HOUR_US
+DOCTOR = "run `sudo raftpi doctor` there"
+
+# The kind, the reason and the remedy of each problem.
+_Found = Iterator[tuple[str, str, str]]
+
+
+def board_problems(status: NodeStatus) -> list[Problem]:
+    """Return the problems of this node, of its disk, and of the services beside it."""
+    return [
+        Problem(f"{kind}:{status.name}", reason, remedy)
+        for check in (_node, _disk, _services)
+        for kind, reason, remedy in check(status, status.name)
+    ]
+
+
+def _node(status: NodeStatus, name: str) -> _Found:
+    if status.needs_person:
+        yield "manual_action", f"{name} needs manual action", status.needs_person
+    elif status.in_doubt or status.standing == "joining":
+        yield "no_vote", f"{name} has no vote until it has caught up", f"if this lasts, {DOCTOR}"
+    if status.behind_us > LAG_US:
+        reason = f"{name} lacks what was committed {shown_duration(status.behind_us)} ago"
+        yield "lag", reason, f"if this lasts, {DOCTOR}"
+    if status.mischief:
+        reason = f"{name} has injected faults ({status.mischief})"
+        yield "injected_faults", reason, "end the fault test, or wait for its end"
+    limit_bytes = status.data_limit_bytes
+    if limit_bytes * NEARLY_FULL_PERCENT / 100 < status.data_bytes <= limit_bytes:
+        reason = f"the data takes more than {NEARLY_FULL_PERCENT} % of its memory limit on {name}"
+        yield "memory", reason, "delete keys, or increase store.limit_bytes"
+
+
+def _disk(status: NodeStatus, name: str) -> _Found:
+    sync, wear, scrub = status.sync, status.wear, status.scrub
+    if status.data_in_memory:
+        reason = f"the data of {name} is in memory, so confirmed writes are lost at power-off"
+        yield "data_in_memory", reason, DOCTOR
+    is_measured = sync.count >= ENOUGH_SYNC_COUNT and wear.last_hour.batch_count
+    if sync.pending_us > HUNG_SYNC_US:
+        waited = shown_duration(sync.pending_us)
+        reason = f"the disk of {name} has not finished a write for {waited}"
+        yield "disk_slow", reason, "check its power supply, and replace the disk if this lasts"
+    elif is_measured and sync.p99_us > SLOW_SYNC_US:
+        reason = f"the disk of {name} takes {shown_duration(sync.p99_us)} for one write in 100"
+        yield "disk_slow", reason, "stop other programs that write to it, or use a faster one"
+    years = wear.life_years()
+    if years is not None and years < 1 and wear.last_day.over_us >= HOUR_US:
+        reason = f"at this rate of writes, a new disk in {name} lasts less than a year"
+        yield "disk_wear", reason, "write less often; see `raftpi status --wear`"
+    if count := scrub.unacknowledged_count:
+        reason = f"the disk of {name} has damaged stored data in {count} place{'s' * (count > 1)}"
+        remedy = "replace it soon. To keep it, run `sudo raftpi doctor --acknowledge` there"
+        yield "disk_damage", reason, remedy
+
+
+def _services(status: NodeStatus, name: str) -> _Found:
+    if failure := status.backup_failure:
+        remedy = "check the backup disk, and see `journalctl -u raftpi-backup` there"
+        yield "backup_failed", f"backups fail on {name} ({failure})", remedy
+    certificate = f"the certificate of the gateway on {name}"
+    if failure := status.certificate_failure:
+        remedy = "check the files `certificate` and `certificate_key` of [web]"
+        yield "certificate_invalid", f"{certificate} cannot be used ({failure})", remedy
+    if 0 <= (left_us := status.certificate_left_us) < CERTIFICATE_WARNING_US:
+        when = f"expires in {shown_duration(left_us)}" if left_us else "has expired"
+        yield "certificate_expiry", f"{certificate} {when}", "renew it"
+    if min(age_us := status.report.written_us_ago, status.uptime_us) > CHECK_OVERDUE_US:
+        reason = f"the regular check on {name} has not run for {shown_duration(age_us)}"
+        yield "check_overdue", reason, "see `systemctl status raftpi-notify.timer` there"
+    if failure := status.report.check_failure:
+        remedy = "see `journalctl -u raftpi-notify` there"
+        yield "check_failed", f"the regular check on {name} has failed ({failure})", remedy
+    if failure := status.report.delivery_failure:
+        remedy = "check the receiver, and run `sudo raftpi notify --test` there"
+        yield "delivery_failed", f"{name} could not deliver a notification ({failure})", remedy

@@ -1,0 +1,230 @@
+"""Whether the whole cluster is healthy, needs attention, or is down.
+
+This is the one rule behind `raftpi status`, the dashboard, /healthz/cluster and notifications. It
+judges one moment. What could not be checked is a problem; what is not configured or not due is not.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from raftpi.health.access import access_problems
+from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
+from raftpi.health.leader import leader_with_quorum, unreached_leader
+from raftpi.health.problem import Problem as Problem
+from raftpi.health.replicas import Comparison, difference_reason, difference_remedy
+from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
+from raftpi.health.timings import timing_problems
+from raftpi.status import Condition, NodeStatus, Offline
+from raftpi.system.durations import DAY_US, HOUR_US, shown_duration
+
+HEALTHY, NEEDS_ATTENTION, DOWN = "healthy", "needs_attention", "down"
+NO_LEADER = "no_leader"
+IS_OFFLINE = "does not answer"
+# Backups and comparisons are daily, and one of them may be missed.
+OVERDUE_US = 2 * DAY_US
+MAX_RECENT_TERM_COUNT = 3
+_HEADLINES = {
+    HEALTHY: "The cluster is healthy",
+    NEEDS_ATTENTION: "The cluster needs attention",
+    DOWN: "The cluster is down",
+}
+
+
+class ClusterHealth(NamedTuple):
+    """All problems of a cluster, outages first."""
+
+    problems: tuple[Problem, ...]
+
+    @property
+    def state(self) -> str:
+        """`HEALTHY`, `NEEDS_ATTENTION` or `DOWN`."""
+        if self.is_healthy:
+            return HEALTHY
+        return DOWN if any(one.is_outage for one in self.problems) else NEEDS_ATTENTION
+
+    @property
+    def is_healthy(self) -> bool:
+        return not self.problems
+
+    @property
+    def headline(self) -> str:
+        """The state as a sentence, without a full stop."""
+        return _HEADLINES[self.state]
+
+    def text(self) -> str:
+        """Return the headline, and a line for each problem."""
+        return "\n".join([f"{self.headline}.", *(f"- {one.text()}" for one in self.problems)])
+
+    def document(self) -> dict[str, object]:
+        """Return the same for JSON."""
+        problems = [{"id": p.id, "reason": p.reason, "remedy": p.remedy} for p in self.problems]
+        return {"state": self.state, "summary": self.headline, "problems": problems}
+
+
+def assess(
+    survey: Sequence[NodeStatus | Offline],
+    *,
+    comparison: Comparison | None = None,
+    local_directory: str = "",
+) -> ClusterHealth:
+    """Return the health of a cluster from the result of `Client.survey`.
+
+    A `comparison` that was just made replaces those that the nodes report. `local_directory` is
+    that of a cluster on this computer, or "" for boards.
+    """
+    statuses = [one for one in survey if isinstance(one, NodeStatus)]
+    if not statuses:
+        remedy = "check the power of the boards, the network, and `systemctl status raftpi` there"
+        return ClusterHealth((Problem("no_answer", "no node answers", remedy, is_outage=True),))
+    members = {peer.id: peer.name for status in statuses for peer in status.peers}
+    leader = leader_with_quorum(statuses)
+    if leader is not None:
+        # A node that lags may still name a member that was removed.
+        members = {peer.id: peer.name for peer in leader.peers}
+    members |= {one.id: one.name for one in survey if one.id}
+    problems = [
+        *_outages(statuses, leader, len(members), local_directory),
+        *_members(statuses, leader, members),
+        *_differences(statuses, comparison, local_directory),
+        *_missing_comparison(statuses, comparison),
+        *(problem for status in statuses for problem in board_problems(status)),
+        *_elections(statuses),
+        *_backups(statuses),
+        *(Problem("timing", text, remedy) for text, remedy in timing_problems(statuses)),
+        *(Problem(one.kind, one.text, one.remedy) for one in access_problems(statuses)),
+    ]
+    return ClusterHealth(tuple(problems))
+
+
+def _outages(
+    statuses: list[NodeStatus], leader: NodeStatus | None, member_count: int, local_directory: str
+) -> Iterator[Problem]:
+    if len(clusters := clusters_in(statuses)) > 1:
+        remedy = split_remedy(clusters, local_directory)
+        yield Problem("several_clusters", split_problem(clusters), remedy, is_outage=True)
+    if leader is not None:
+        voters = {leader.name, *(peer.name for peer in leader.peers if peer.voter)}
+        stuck = {
+            one.name
+            for one in statuses
+            if one.condition == Condition.DISK_FULL.value or one.sync.pending_us > HUNG_SYNC_US
+        }
+        if stuck and 2 * len(voters.difference(stuck, leader.silent)) <= len(voters):
+            remedy = f"check the disk of {' and '.join(sorted(stuck))}"
+            yield Problem("no_writes", "no majority can store writes", remedy, is_outage=True)
+    elif text := unreached_leader(statuses):
+        reason, _, remedy = text.rpartition(": ")
+        yield Problem("leader_unreached", reason, remedy)
+    else:
+        remedy = "start more. If they are lost for good, see `raftpi help recover`"
+        if 2 * len(statuses) > member_count:
+            remedy = "if this lasts, run `sudo raftpi doctor` on the boards"
+        reason = f"no leader ({len(statuses)} of {member_count} nodes answer)"
+        yield Problem(NO_LEADER, reason, remedy, is_outage=True)
+
+
+def _members(
+    statuses: list[NodeStatus], leader: NodeStatus | None, members: dict[int, str]
+) -> list[Problem]:
+    """Return the members that are out of contact with the leader, or with the one who asks."""
+    online = {status.id: status for status in statuses}
+    risk = _risk(leader) if leader else ""
+    problems = []
+    for node_id, name in sorted(members.items()):
+        status = online.get(node_id)
+        if leader and name in leader.silent:
+            reason = f"{name} has been silent for {_silence(leader)}"
+        elif status is None:
+            reason = f"{name} {IS_OFFLINE}"
+        elif not status.reaches_leader:
+            reason = f"{name} hears the leader, but cannot reach it"
+        elif leader and not status.leader and not status.needs_person:
+            reason = f"{name} does not hear the leader"
+        else:
+            continue
+        remedy = (
+            "check its network and firewall" if status else "check that it runs, and its network"
+        )
+        # As a problem of its own, the risk would last through all restarts of a rolling upgrade.
+        reason += f", and {risk}" if risk and not problems else ""
+        problems.append(Problem(f"silent:{name}", reason, remedy))
+    if risk and not problems:
+        remedy = f"find the board that lags or has no vote in `raftpi status`, and {DOCTOR}"
+        problems.append(Problem("quorum_at_risk", risk, remedy))
+    return problems
+
+
+def _silence(leader: NodeStatus) -> str:
+    if len(leader.silent) > 1:
+        return "at least a minute"  # only the longest silence is known, and not whose it is
+    return "at least " * leader.silent_at_least + shown_duration(leader.silent_us)
+
+
+def _risk(leader: NodeStatus) -> str:
+    """Return how many more voters may fail, or "" if that is as many as ever."""
+    if not 0 <= leader.spare_count < (leader.voter_count - 1) // 2:
+        return ""
+    if leader.spare_count:
+        return f"{leader.spare_count} more may fail before writes stop"
+    return "writes stop if one more board fails"
+
+
+def _elections(statuses: list[NodeStatus]) -> Iterator[Problem]:
+    # A node counts from its start, so the lowest count leaves out a rolling upgrade.
+    count = min(status.recent_term_count for status in statuses)
+    if count > MAX_RECENT_TERM_COUNT:
+        remedy = "look for a bad link or a slow disk with `sudo raftpi doctor` on each board"
+        yield Problem("elections", f"there were {count} elections in 15 minutes", remedy)
+
+
+def _backups(statuses: list[NodeStatus]) -> Iterator[Problem]:
+    # A board whose backups fail has a problem that says more.
+    boards = [one for one in statuses if one.backup_expected_us >= 0 and not one.backup_failure]
+    ages_us = [one.backup_us_ago for one in statuses if one.backup_us_ago >= 0]
+    is_due = any(one.backup_count or one.backup_expected_us > OVERDUE_US for one in boards)
+    if is_due and all(age_us > OVERDUE_US for age_us in ages_us):
+        remedy = f"see `journalctl -u raftpi-backup` on {boards[0].name}"
+        yield Problem("backup_old", "this cluster has no backup from the last two days", remedy)
+
+
+def _differences(
+    statuses: list[NodeStatus], comparison: Comparison | None, local_directory: str
+) -> Iterator[Problem]:
+    """Yield the replicas that differ. A finding ends with a rejoin or a complete comparison."""
+    names: list[str] = []
+    if comparison is not None and (comparison.differing or not comparison.failure):
+        names, has_majority = [one.name for one in comparison.differing], comparison.has_majority
+    else:
+        replicas = {peer.name: peer.replica_id for one in statuses for peer in one.peers}
+        replicas |= {one.name: one.replica_id for one in statuses}
+        reports = [one.report for one in statuses]
+        complete = [one for one in reports if one.compared_us_ago >= 0]
+        newest = sorted(complete, key=lambda report: report.compared_us_ago)[:1]
+        # A comparison that could not read all replicas may still have found a difference.
+        for report in newest + [one for one in reports if one.check_failure]:
+            names = sorted(n for n, one in replicas.items() if f"{one:016x}" in report.differing)
+            has_majority = report.has_majority
+            if names:
+                break
+    if names:
+        yield Problem(
+            f"replicas_differ:{','.join(sorted(names))}",
+            difference_reason(names, has_majority),
+            difference_remedy(names, has_majority, local_directory),
+        )
+
+
+def _missing_comparison(
+    statuses: list[NodeStatus], comparison: Comparison | None
+) -> Iterator[Problem]:
+    if comparison is not None and comparison.failure:
+        reason = f"the comparison of the replicas is incomplete ({comparison.failure})"
+        yield Problem("comparison_failed", reason, "repeat it when all members can be read")
+    boards = [one for one in statuses if one.report.written_us_ago >= 0]
+    ages_us = [one.report.compared_us_ago for one in boards if one.report.compared_us_ago >= 0]
+    age_us = min(ages_us, default=0)
+    # The age includes the time in which the boards were switched off.
+    if age_us > OVERDUE_US and any(one.uptime_us > HOUR_US for one in boards):
+        reason = f"the daily comparison of the replicas is missing for {shown_duration(age_us)}"
+        remedy = f"see `journalctl -u raftpi-notify` on {boards[0].name}"
+        yield Problem("comparison_old", reason, remedy)

@@ -1,0 +1,30 @@
+"""Durations as people read them. `health` needs them, which is below `formats`."""
+
+import math
+
+HOUR_US = 3_600_000_000
+DAY_US = 24 * HOUR_US
+# The name of a unit, its length, and the number from which the next unit is used.
+_SHOWN_DURATIONS_US = (
+    ("µs", 1, 1000),
+    ("ms", 1000, 1000),
+    ("s", 1_000_000, 120),
+    ("min", 60_000_000, 120),
+    ("h", 3_600_000_000, 48),
+    ("days", 86_400_000_000, math.inf),
+)
+
+
+def shown_duration(duration_us: int, *, decimals: int = 1) -> str:
+    """Return a rounded duration in µs, ms, s, min, h or days, such as `4.2 ms`."""
+    return in_fitting_unit(duration_us, _SHOWN_DURATIONS_US, decimals)
+
+
+def in_fitting_unit(amount: int, units: tuple[tuple[str, int, float], ...], decimals: int) -> str:
+    """Return the amount in the first unit that fits; decimals only below 100, and not `.0`."""
+    for name, length, limit in units:  # noqa: B007 (the last limit is infinite)
+        number = amount / length
+        number = round(number, decimals if number < 100 else 0)
+        if number < limit:
+            break
+    return f"{number:.15g} {name}"

@@ -1,0 +1,50 @@
+"""The health of the whole cluster, for monitors and the dashboard.
+
+It comes from a survey, as for `raftpi status`, because the status feed lacks `NodeStatus.access`.
+"""
+
+import asyncio
+from collections.abc import Callable
+
+from raftpi.client import AsyncClient
+from raftpi.errors import RaftpiError
+from raftpi.health.cluster_health import ClusterHealth, assess
+from raftpi.health.problem import Problem
+
+# Anybody may ask, so all requests within this time share one survey.
+VALID_US = 1_000_000
+SURVEY_S = 3.0
+
+
+class HealthCheck:
+    """Surveys the nodes while somebody asks. `latest` is the last result, or None."""
+
+    def __init__(self, clock_us: Callable[[], int]) -> None:
+        self.latest: ClusterHealth | None = None
+        self._clock_us = clock_us
+        self._checked_us = 0
+        self._lock = asyncio.Lock()
+
+    async def current(self, client: AsyncClient) -> ClusterHealth:
+        """Return a result that is at most `VALID_US` old."""
+        async with self._lock:
+            if self.latest is None or self._clock_us() - self._checked_us >= VALID_US:
+                try:
+                    self.latest = assess(await client.survey(timeout_s=SURVEY_S))
+                except RaftpiError as error:
+                    reason = f"this gateway cannot ask the nodes ({error})"
+                    problem = Problem("check_failed", reason, "run `raftpi status --check`")
+                    self.latest = ClusterHealth((problem,))
+                self._checked_us = self._clock_us()
+            return self.latest
+
+    def follow(self, client: AsyncClient) -> asyncio.Task[None]:
+        """Forget the last result, and return a task that keeps `latest` up to date."""
+
+        async def repeat() -> None:
+            while True:
+                await self.current(client)
+                await asyncio.sleep(VALID_US / 1e6)
+
+        self.latest = None
+        return asyncio.create_task(repeat())

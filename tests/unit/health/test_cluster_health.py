@@ -1,0 +1,131 @@
+"""Which statuses make a cluster healthy, in need of attention, or down."""
+
+import pytest
+
+from raftpi.health.cluster_health import assess
+from raftpi.health.replicas import Comparison, Replica
+from raftpi.status import Offline, ReportStatus, ScrubStatus, SyncStatus, WearSpan, WearStatus
+from raftpi.system.durations import DAY_US
+from tests.support.fake_feeds import make_status
+
+BUSY = WearSpan(over_us=DAY_US, page_bytes=10**9, batch_count=1000)
+OLD = ReportStatus(written_us_ago=9, compared_us_ago=3 * DAY_US)
+PI3_DIFFERS = ReportStatus(written_us_ago=9, compared_us_ago=9, differing=(f"{103:016x}",))
+
+
+def survey(*changes):
+    return [
+        make_status(i, **one) for i, one in zip((1, 2, 3), (*changes, {}, {}, {}), strict=False)
+    ]
+
+
+def ids(*changes, **options):
+    return [problem.id for problem in assess(survey(*changes), **options).problems]
+
+
+@pytest.mark.parametrize(
+    ("changes", "problem"),
+    [
+        ({"needs_person": "free some space"}, "manual_action:pi2"),
+        ({"leader": 0}, "silent:pi2"),
+        ({"in_doubt": True}, "no_vote:pi2"),
+        ({"behind_us": 31_000_000}, "lag:pi2"),
+        ({"data_bytes": 91, "data_limit_bytes": 100}, "memory:pi2"),
+        ({"sync": SyncStatus(pending_us=11_000_000)}, "disk_slow:pi2"),
+        (
+            {"sync": SyncStatus(count=999, p99_us=600_000), "wear": WearStatus(last_hour=BUSY)},
+            "disk_slow:pi2",
+        ),
+        ({"wear": WearStatus(last_day=BUSY, endurance_bytes=10**11)}, "disk_wear:pi2"),
+        ({"scrub": ScrubStatus(unacknowledged_count=1)}, "disk_damage:pi2"),
+        ({"backup_expected_us": 0, "backup_failure": "gone"}, "backup_failed:pi2"),
+        ({"backup_expected_us": 3 * DAY_US}, "backup_old"),
+        ({"backup_expected_us": 0, "backup_count": 1, "backup_us_ago": 3 * DAY_US}, "backup_old"),
+        ({"certificate_left_us": 0}, "certificate_expiry:pi2"),
+        ({"certificate_failure": "empty"}, "certificate_invalid:pi2"),
+        ({"access": {"tokens": "invalid"}}, "tokens"),
+        ({"report": ReportStatus(check_failure="no key")}, "check_failed:pi2"),
+        ({"report": ReportStatus(delivery_failure="404")}, "delivery_failed:pi2"),
+        ({"report": OLD, "uptime_us": DAY_US}, "comparison_old"),
+        ({"report": ReportStatus(written_us_ago=DAY_US), "uptime_us": DAY_US}, "check_overdue:pi2"),
+        ({"report": PI3_DIFFERS}, "replicas_differ:pi3"),
+    ],
+)
+def test_one_fault_is_one_problem(changes, problem):
+    assert ids({}, changes) == [problem]
+    assert assess(survey({}, changes)).state == "needs_attention"
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {},
+        {"role": "learner", "standing": "learner"},
+        {"backup_expected_us": DAY_US},
+        {"backup_expected_us": 9 * DAY_US, "backup_count": 1, "backup_us_ago": DAY_US},
+        {"certificate_left_us": 15 * DAY_US},
+        {"scrub": ScrubStatus(rot_count=1)},
+        {"sync": SyncStatus(count=9, p99_us=600_000), "wear": WearStatus(last_hour=BUSY)},
+        {"report": OLD, "uptime_us": 1},
+    ],
+)
+def test_what_is_intended_acknowledged_or_not_due_is_healthy(changes):
+    assert assess(survey({}, changes)).text() == "The cluster is healthy."
+
+
+@pytest.mark.parametrize(
+    "found",
+    [
+        [],
+        [Offline(id=0, name="", endpoint="tcp://127.0.0.1:1")],
+        [make_status(2, leader=0)],
+        [make_status(1, quorum_silence_us=DAY_US)],
+        survey({}, {"cluster_id": 1}),
+        survey({}, {"condition": "disk_full"}, {"condition": "disk_full"}),
+    ],
+)
+def test_a_cluster_that_programs_cannot_rely_on_is_down(found):
+    assert assess(found).state == "down"
+
+
+def test_a_leader_that_only_the_client_cannot_reach_is_no_outage():
+    assert assess(survey()[1:]).state == "needs_attention"
+
+
+@pytest.mark.parametrize(
+    ("changes", "text"),
+    [
+        ({}, "pi3 does not answer, and writes stop if one more board fails"),
+        ({"silent": ("pi3",)}, "silent for at least 12 min"),
+        ({"silent": ("pi3",), "silent_at_least": False}, "silent for 12 min"),
+        ({"spare_count": 1, "voter_count": 5}, "1 more may fail"),
+    ],
+)
+def test_a_dead_board_is_one_problem_with_one_id(changes, text):
+    (problem,) = assess(survey({"spare_count": 0, "silent_us": 720_000_000} | changes)[:2]).problems
+    assert problem.id == "silent:pi3"
+    assert text in problem.reason
+
+
+def test_a_voter_that_answers_but_does_not_count_is_a_risk():
+    assert ids({"spare_count": 0}) == ["quorum_at_risk"]
+
+
+def test_elections_count_unless_a_node_has_restarted():
+    many = {"recent_term_count": 4}
+    assert (ids(many, many, many), ids(many, many)) == (["elections"], [])
+
+
+def test_a_difference_ends_only_with_a_rejoin_or_a_complete_comparison():
+    found = {"report": PI3_DIFFERS}
+    assert ids(found, {}, {"replica_id": 7}) == []
+    assert ids(found, {"report": ReportStatus(compared_us_ago=1)}) == []
+    assert ids(found, comparison=Comparison()) == []
+    assert ids(found, {"report": OLD}) == ["replicas_differ:pi3"]
+    assert ids(found, comparison=Comparison(failure="x")) == [
+        "replicas_differ:pi3",
+        "comparison_failed",
+    ]
+    assert ids(comparison=Comparison(differing=(Replica(2, "pi2", 102),))) == [
+        "replicas_differ:pi2"
+    ]
