@@ -193,10 +193,10 @@ def members_silent(names: Sequence[str], spare_count: int) -> NodeEvent:
     )
 
 
-def member_heard_again(name: str, silent_us: int) -> NodeEvent:
+def member_heard_again(name: str, silent_us: int, at_least: bool = False) -> NodeEvent:
     """Report that a member answers again whose silence was reported."""
     return NodeEvent(
-        text=f"hears {name} again, after {shown_duration(silent_us)}",
+        text=f"hears {name} again, after {'at least ' * at_least}{shown_duration(silent_us)}",
         fields={"topic": "connections"},
     )
 

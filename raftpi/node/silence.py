@@ -32,21 +32,22 @@ class SilentMembers:
     """The silent members, as this node sees them.
 
     `names` are those that this leader has not heard for a minute, or that a node without a leader
-    does not hear. `since_us` is when the one was last heard that is silent longest. `due_us`: when
-    `check` must be called.
+    does not hear. `since_us` is when the one was last heard that is silent longest; with
+    `is_lower_bound` that may have been earlier. `due_us`: when `check` must be called.
     """
 
     def __init__(self, raft: Raft, liveness: PeerLiveness, now_us: int) -> None:
         self.names: tuple[str, ...] = ()
         self.since_us = now_us
+        self.is_lower_bound = False
         self.due_us = now_us
         self._raft = raft
         self._liveness = liveness
         self._checked_us = now_us
         # When the process was started, or last resumed.
         self._awake_since_us = now_us
-        # The silent members that this leader has reported, and when it last heard them.
-        self._reported: dict[int, int] = {}
+        # The silent members that this leader has reported, and their `_silence`.
+        self._reported: dict[int, tuple[int, bool]] = {}
         # Whom this node has named in reports that it is cut off, until it has a leader again.
         self._reported_cut_off: set[str] = set()
 
@@ -68,7 +69,9 @@ class SilentMembers:
             heard_us = {peer: self._heard_us(peer) for peer in state.peers()}
             silent = {peer: at_us for peer, at_us in heard_us.items() if now_us - at_us >= limit_us}
         self.names = self._names_of(silent)
-        self.since_us = min(silent.values(), default=now_us)
+        silences = [self._silence(peer) for peer in silent]
+        self.since_us = min((at_us for at_us, _ in silences), default=now_us)
+        self.is_lower_bound = any(is_bound for _, is_bound in silences)
         found = self._ended(silent, now_us)
         if leads:
             found += self._begun(silent, now_us)
@@ -83,7 +86,7 @@ class SilentMembers:
 
     def _begun(self, silent: dict[int, int], now_us: int) -> list[NodeEvent]:
         new = {peer: at_us for peer, at_us in silent.items() if peer not in self._reported}
-        self._reported.update(new)
+        self._reported.update({peer: self._silence(peer) for peer in new})
         if not new:
             return []
         return [events.members_silent(self._names_of(new), spare_count(self._raft.state, now_us))]
@@ -91,13 +94,13 @@ class SilentMembers:
     def _ended(self, silent: dict[int, int], now_us: int) -> list[NodeEvent]:
         """Return the end of each reported silence, and forget members that were removed."""
         found: list[NodeEvent] = []
-        for peer, at_us in list(self._reported.items()):
+        for peer, (at_us, is_bound) in list(self._reported.items()):
             member = self._raft.state.cluster.member(peer)
             if member is None:
                 del self._reported[peer]
             elif peer not in silent and self._answers(peer, now_us):
                 del self._reported[peer]
-                found.append(events.member_heard_again(member.name, now_us - at_us))
+                found.append(events.member_heard_again(member.name, now_us - at_us, is_bound))
         return found
 
     def _answers(self, peer: int, now_us: int) -> bool:
@@ -115,6 +118,19 @@ class SilentMembers:
         if state.role is Role.LEADER:
             return max(self._awake_since_us, state.leadership.progress[peer].heard_us)
         return max(self._awake_since_us, self._liveness.last_heard_us(peer))
+
+    def _silence(self, peer: int) -> tuple[int, bool]:
+        """Return since when a member is silent, and whether that may have begun earlier.
+
+        A new leader also knows what it has heard as a follower.
+        """
+        state = self._raft.state
+        counted_us, heard_us = self._heard_us(peer), self._liveness.last_heard_us(peer)
+        since_us = max(self._awake_since_us, min(counted_us, heard_us))
+        if state.role is Role.LEADER and state.leadership.progress[peer].acked_round == 0:
+            # A member that was never heard may just have been added.
+            return (counted_us if heard_us < 0 else since_us), True
+        return since_us, since_us == self._awake_since_us
 
     def _hears_quorum(self, silent: dict[int, int]) -> bool:
         cluster = self._raft.state.cluster

@@ -58,6 +58,7 @@ def status_of(node: Node, *, name: str, now_us: int) -> NodeStatus:
         longest_ttl_ms=node.machine.longest_ttl_ms,
         lock_pause_us=node.lock_pause_us(now_us),
         silent_us=now_us - node.silence.since_us if node.silence.names else 0,
+        silent_at_least=node.silence.is_lower_bound,
         spare_count=spare_count(state, now_us) if leads else -1,
         committed_voter=_is_committed_voter(node),
         in_doubt=state.doubt_id != 0,

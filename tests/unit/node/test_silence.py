@@ -78,6 +78,24 @@ def test_each_leader_reports_a_silence_once_and_counts_from_its_election() -> No
         ]
 
 
+def test_a_new_leader_tells_all_that_it_knows_of_a_silence_as_a_lower_bound() -> None:
+    cluster = new_cluster(3, seed=1, feature_level=2)  # so that followers hear each other
+    first = cluster.elect()
+    cluster.run_for_us(10 * S)
+    lost, second = others(cluster, first)
+    cluster.crash(lost)
+    cluster.run_for_us(70 * S)
+    assert not cluster.node(first).silence.is_lower_bound
+    cluster.boards[first].transfer("transfer", second)
+    cluster.run_for_us(70 * S)
+    assert 140 <= silent(cluster, second)[1] <= 146
+    now_us = cluster.boards[second].local_us()
+    assert status_of(cluster.node(second), name="", now_us=now_us).silent_at_least
+    cluster.start(lost)
+    cluster.run_for_us(2 * S)
+    assert "again, after at least" in lines(cluster, second)[-1]
+
+
 def test_a_learner_is_reported_but_may_fail() -> None:
     cluster = new_cluster(3, seed=3, spares=1)
     leader = cluster.elect()
