@@ -11,6 +11,7 @@ import os
 import select
 import signal
 import socket
+import ssl
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, replace
@@ -31,13 +32,14 @@ from raftpi.errors import ConfigurationError, StorageFailure, UsageError
 from raftpi.formats.endpoint import Endpoint, parse_listen
 from raftpi.formats.json_documents import NodeInfo
 from raftpi.system import clock
-from raftpi.system.file_changes import file_version
+from raftpi.system.file_changes import FileChanges, file_version
 from raftpi.system.json_log import JsonLog, run_with_json_log
 from raftpi.system.systemd import Journal, open_watchdog
 from raftpi.transport.keys import ClientKey, load_client_key
 from raftpi.transport.tcp_info import tcp_info
 from raftpi.web.access_control import AccessControl, client_network
 from raftpi.web.application import end_streams, make_application
+from raftpi.web.certificate import RenewableContext
 from raftpi.web.disconnects import FIRST_ATTEMPT_S, IS_ABANDONED
 from raftpi.web.gateway import DashboardFeed, Gateway
 from raftpi.web.tracing import with_traces
@@ -100,6 +102,7 @@ async def _serve(gateway: "BoardGateway", loaded: Config, journal: Journal) -> N
     # Inside the access control, so that only permitted requests are traced.
     traced = with_traces(application, gateway.client, config.me.name)
     access_control = AccessControl(traced, config, journal)
+    certificate_changes = FileChanges(config.web.certificate, config.web.certificate_key)
     server = Server(_uvicorn_config(access_control, config.web))
     server.before_shutdown = partial(end_streams, application)
     listener = open_listener(config.web.listen)
@@ -118,7 +121,15 @@ async def _serve(gateway: "BoardGateway", loaded: Config, journal: Journal) -> N
         gateway.use_members(changed)
         access_control.use_members(gateway.config)
 
-    reload = asyncio.create_task(follow_files(gateway, loaded, use_members, journal))
+    def load_certificate() -> ssl.SSLContext:
+        return cast(ssl.SSLContext, _uvicorn_config(access_control, config.web).ssl)
+
+    reloads = [asyncio.create_task(follow_files(gateway, loaded, use_members, journal))]
+    if server.config.ssl is not None:
+        context = RenewableContext(ssl.PROTOCOL_TLS_SERVER)
+        context.current, server.config.ssl = server.config.ssl, context
+        following = context.follow(certificate_changes, load_certificate, journal)
+        reloads.append(asyncio.create_task(following))
     # The first call tells systemd that the service is ready.
     open_watchdog(os.environ, os.getpid())(clock.now_us())
     journal.log(f"the gateway listens at {config.web.listen.host}, port {config.web.listen.port}")
@@ -127,7 +138,8 @@ async def _serve(gateway: "BoardGateway", loaded: Config, journal: Journal) -> N
     try:
         await server.serve(sockets=[listener])
     finally:
-        reload.cancel()
+        for reload in reloads:
+            reload.cancel()
 
 
 @dataclass(slots=True, kw_only=True)

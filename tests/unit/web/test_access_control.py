@@ -407,6 +407,17 @@ def test_many_similar_lines_are_counted_instead_of_written(
     assert protected.lines.texts[-1].endswith("no token (and 28 similar ones before)")
 
 
+@pytest.mark.parametrize("role", ["admin", "read"])
+def test_steady_writes_or_refusals_give_few_lines_in_a_day(
+    protected: ProtectedApplication, monkeypatch: pytest.MonkeyPatch, role: str
+) -> None:
+    now_s = 0
+    monkeypatch.setattr(protected.access_control._lines, "_clock_s", lambda: now_s)
+    while (now_s := now_s + 600) < 86_400:
+        protected.ask("PUT", "/v1/kv/a", token=getattr(protected, role))
+    assert 24 < len(protected.lines.texts) <= 70
+
+
 def test_a_line_has_a_limited_length(protected: ProtectedApplication) -> None:
     protected.ask("GET", "/a", headers={"host": "x" * 60_000})
     assert len(protected.lines.texts[-1]) < 400
