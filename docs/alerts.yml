@@ -73,7 +73,9 @@ groups:
         annotations:
           summary: "at this rate a new card in {{ $labels.instance }} lasts less than a year"
       - alert: RaftpiCardRots
-        expr: increase(raftpi_scrub_rot_total[1d]) > 0
+        expr: >-
+          raftpi_scrub_unacknowledged > 0
+          or (increase(raftpi_scrub_rot_total[1d]) > 0 unless raftpi_scrub_unacknowledged)
         labels: {severity: warning}
         annotations:
           summary: "the card of {{ $labels.instance }} lost what was written on it: replace it soon"
@@ -81,10 +83,12 @@ groups:
         expr: >-
           min by (job) (raftpi_backup_age_seconds) > 2 * 86400
           or (max by (job) (raftpi_backups) > 0 unless min by (job) (raftpi_backup_age_seconds))
+          or (max by (job) (raftpi_backup_expected_seconds) > 2 * 86400 unless min by (job) (raftpi_backup_age_seconds))
+          or max by (job) (raftpi_backup_directory_failed) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} has no backup from the last two days"
+          summary: "{{ $labels.job }} has no backup from the last two days, or a backup disk is gone"
       - alert: RaftpiNeedsPerson
         expr: raftpi_needs_person == 1
         for: 1m

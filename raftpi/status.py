@@ -208,11 +208,14 @@ class ScrubStatus:
 class ReportStatus:
     """What the timer that checks the cluster has reported on this board.
 
-    - `written_us_ago`: the age of the report. -1 if the timer has never run here
+    - `written_us_ago`: the age of the report, or for how long the first one has been missing. -1 if
+      this board has no timer
     - `compared_us_ago`: the age of the last complete comparison of the replicas, or -1
     - `differing`: the ids of the replicas that differed then, in hexadecimal digits
     - `has_majority`: false if no majority had equal data; then `differing` has all compared ones
     - `check_failure`, `delivery_failure`: why the last check or the last message failed, or empty
+    - `can_send`: whether this board is configured to send messages; `message_number` and
+      `message_digest` identify the last message that it knows, so that no other board repeats it
     """
 
     written_us_ago: int = -1
@@ -221,6 +224,9 @@ class ReportStatus:
     has_majority: bool = True
     check_failure: str = ""
     delivery_failure: str = ""
+    can_send: bool = False
+    message_number: int = 0
+    message_digest: str = ""
 
 
 @frozen_dataclass(kw_only=True)
@@ -263,7 +269,7 @@ class NodeStatus:
       if it is not; `backup_failure`: what is wrong with their directory, or empty
     - `certificate_left_us`: the time until the gateway's certificate expires, 0 if it has expired,
       -1 if there is none; `certificate_failure`: why its files cannot be used, or empty
-    - `recent_term_count`: how often this process saw the term change in the last 15 minutes
+    - `recent_term_count`: how many elections this process has seen succeed in the last 15 minutes
     - `committed_voter`: whether it is a voter in the committed configuration and in the latest one
     - `in_doubt`: whether it may lack data that it had confirmed, and so does not vote
     - `reaches_leader`: false if its own connection to the leader that it hears is not open, or the

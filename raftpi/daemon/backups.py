@@ -5,14 +5,18 @@ looks at the directory in a thread of its own, because that may be on a network 
 answer.
 """
 
+import os
 import threading
 import time
 from pathlib import Path
 
-from raftpi.recovery.copies import copies_in, newest_age_s
+from raftpi.recovery.copies import Copy, copies_in, newest_age_s
 from raftpi.system import clock
 
 LOOK_S = 60.0
+HANG_US = 300_000_000
+# systemd creates this directory only for the first backup. Any other must exist before.
+STATE_DIRECTORY = Path("/var/lib/raftpi-backup")
 
 
 class BackupMonitor:
@@ -23,9 +27,19 @@ class BackupMonitor:
         self._thread: threading.Thread | None = None
         self._is_changed = threading.Event()
         self._found: tuple[dict[int, int], int] = ({}, 0)  # see `_look`
+        self._failure = ""
+        self._configured_us = 0
+        self._looks_since_us: int | None = None
+        self._had_copies: Path | None = None
 
-    def use(self, directory: Path | None) -> None:
-        """Look at this directory from now on; None means that there is none."""
+    def use(self, directory: Path | None, config_path: str = "") -> None:
+        """Look at this directory from now on; None means that there is none.
+
+        The file `config_path` has named it at least since its last change. Counting from then, a
+        board that restarts every day also notices that its first backup is overdue.
+        """
+        if directory != self._directory:
+            self._configured_us = clock.now_us() - _age_us(config_path)
         self._directory = directory
         self._is_changed.set()
         if directory is not None and self._thread is None:
@@ -38,22 +52,54 @@ class BackupMonitor:
         made_us = newest_us.get(cluster_id)
         return (-1 if made_us is None else max(0, now_us - made_us)), count
 
+    def expected_us(self, now_us: int) -> int:
+        """Return for how long, at least, backups have been configured, or -1 if they are not."""
+        return -1 if self._directory is None else max(0, now_us - self._configured_us)
+
+    def failure(self, now_us: int) -> str:
+        """Return what is wrong with the directory, or ""."""
+        if self._directory is None:
+            return ""
+        since_us = self._looks_since_us
+        if since_us is not None and now_us - since_us > HANG_US:
+            return "the backup directory does not answer"
+        return self._failure
+
     def _run(self) -> None:
         while True:
             self._is_changed.clear()
-            self._found = _look(self._directory)
+            self._looks_since_us = clock.now_us()
+            self._update(self._directory)
+            self._looks_since_us = None
             self._is_changed.wait(LOOK_S)
 
+    def _update(self, directory: Path | None) -> None:
+        copies, failure = [], ""
+        try:
+            copies = copies_in(directory) if directory is not None else []
+        except OSError as error:
+            if directory != STATE_DIRECTORY or not isinstance(error, FileNotFoundError):
+                failure = f"cannot read the backup directory {directory}: {error.strerror}"
+        if copies:
+            self._had_copies = directory
+        elif directory is not None and directory == self._had_copies:
+            # The mount point of a missing disk is an empty directory.
+            failure = failure or f"all backups in {directory} are gone"
+        self._failure, self._found = failure, _look(copies)
 
-def _look(directory: Path | None) -> tuple[dict[int, int], int]:
-    """Return when the newest copy of each cluster was made, by `system.clock`, and the number.
 
-    A directory that cannot be read has none.
-    """
+def _age_us(path: str) -> int:
+    """Return the time since a file was changed, or 0 if that is not known."""
     try:
-        copies = copies_in(directory) if directory is not None else []
+        # Unlike the modification time, this one is not copied from another computer.
+        changed_s = os.stat(path).st_ctime  # noqa: PTH116  # Path("") is the current directory
     except OSError:
-        copies = []
+        return 0
+    return max(0, int((time.time() - changed_s) * 1_000_000))  # noqa: TID251
+
+
+def _look(copies: list[Copy]) -> tuple[dict[int, int], int]:
+    """Return when the newest copy of each cluster was made, by `system.clock`, and the number."""
     # A file may be older than this boot, so only the wall clock tells its age.
     now_s, now_us = time.time(), clock.now_us()  # noqa: TID251
     newest_us = {}

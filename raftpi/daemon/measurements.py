@@ -327,3 +327,26 @@ def _span(base: Sample, end: Sample) -> WearSpan:
         batch_count=after.batch_count - before.batch_count,
         acknowledged_bytes=after.acknowledged_bytes - before.acknowledged_bytes,
     )
+
+
+class RecentTerms:
+    """Counts the terms with a leader that began in the last 15 minutes, except the first one."""
+
+    SPAN_US = 15 * 60_000_000
+
+    def __init__(self) -> None:
+        self._term = 0
+        self._changes_us: deque[int] = deque()
+
+    @property
+    def count(self) -> int:
+        return len(self._changes_us)
+
+    def note(self, term: int, has_leader: bool, now_us: int) -> None:
+        """Take the current term. An election that needs several terms counts once."""
+        if has_leader and term != self._term:
+            if self._term:
+                self._changes_us.append(now_us)
+            self._term = term
+        while self._changes_us and now_us - self._changes_us[0] > self.SPAN_US:
+            self._changes_us.popleft()

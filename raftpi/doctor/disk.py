@@ -8,9 +8,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.doctor.finding import CheckResult, HostSystem, Severity, advice, ok, problem, unknown
 from raftpi.formats.units import shown_bytes, shown_duration
 from raftpi.storage.real_disk import SYNC_FLAG
+from raftpi.system.damage_record import DAMAGE_RECORD, read_damage
 from raftpi.system.mounts import Medium, device_number, find_mount, medium_of
 
 NO_DIRECTORY_REMEDY = "start raftpi once: it creates its data directory"
@@ -18,6 +19,7 @@ NO_DIRECTORY_REMEDY = "start raftpi once: it creates its data directory"
 # --- health ---------------------------------------------------------------------------------
 
 HEALTH_NAME = "card, health"
+DAMAGE_NAME = "card, damage"
 MOUNTINFO = "proc/self/mountinfo"
 OVERLAY_REMEDY = (
     "turn off the overlay (raspi-config, Performance), or give the data a partition of its own: "
@@ -41,12 +43,38 @@ def check_health(directory: Path, board: HostSystem) -> CheckResult:
         return problem(HEALTH_NAME, f"{directory} is mounted read-only", "mount it without `ro`")
     name = (board.root / "sys/dev/block" / number).resolve().name
     errors = board.read(f"sys/fs/ext4/{name}/errors_count") or "0"
-    return judge_health(
+    result = judge_health(
         kind=mount.kind,
         medium=medium_of(directory, board.root / MOUNTINFO),
         is_read_only=is_read_only,
         error_count=int(errors) if errors.isdecimal() else 0,
     )
+    if result.severity is Severity.PROBLEM:
+        return result
+    try:
+        damage = read_damage(directory)
+    except OSError as error:
+        text = f"cannot read {directory / DAMAGE_RECORD}: {error.strerror}"
+        return unknown(HEALTH_NAME, text, "run this with sudo") if not result.remedy else result
+    if not damage.place_count:
+        return result
+    return problem(
+        HEALTH_NAME,
+        f"damaged places found on this card: {damage.place_count}. The last one: {damage.last}",
+        "replace the SD card soon. To keep it: sudo raftpi doctor --acknowledge",
+    )
+
+
+def acknowledge_damage(directory: Path) -> CheckResult:
+    """Delete the record of the damage that the scrub has found."""
+    path = directory / DAMAGE_RECORD
+    try:
+        path.unlink()
+    except FileNotFoundError:
+        return ok(DAMAGE_NAME, "there is nothing to acknowledge")
+    except OSError as error:
+        return problem(DAMAGE_NAME, f"cannot delete {path}: {error.strerror}", "run this with sudo")
+    return ok(DAMAGE_NAME, "acknowledged; only new damage is reported from now on")
 
 
 def judge_health(*, kind: str, medium: Medium, is_read_only: bool, error_count: int) -> CheckResult:

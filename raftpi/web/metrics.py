@@ -190,12 +190,27 @@ def _disk_rows(status: NodeStatus) -> tuple[Row, ...]:
             scrub.pass_count,
         ),
         ("raftpi_scrub_rot_total", "Corrupt places that these checks found.", scrub.rot_count),
+        (
+            "raftpi_scrub_unacknowledged",
+            "Corrupt places on this disk that nobody has acknowledged.",
+            scrub.unacknowledged_count,
+        ),
         ("raftpi_backups", "Backups on this board.", status.backup_count),
         # Not the time at which it was made: after a power cut, a Raspberry Pi has a wrong clock.
         (
             "raftpi_backup_age_seconds",
             "Age of the newest backup on this board.",
             _known(status.backup_us_ago, 1e6),
+        ),
+        (
+            "raftpi_backup_expected_seconds",
+            "For how long, at least, this board is configured to make backups.",
+            _known(status.backup_expected_us, 1e6),
+        ),
+        (
+            "raftpi_backup_directory_failed",
+            "1 if the backup directory cannot be read, or has lost all backups.",
+            bool(status.backup_failure),
         ),
     )
 

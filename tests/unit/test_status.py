@@ -233,7 +233,7 @@ def test_the_histogram_and_the_wear_keep_the_status_small() -> None:
     )
     bare = replace(STATUS, sync=replace(STATUS.sync, histogram=()), wear=WearStatus())
     assert len(pack_status(full)) - len(pack_status(bare)) < 300
-    assert len(pack_status(full)) < 1400
+    assert len(pack_status(full)) < 1700
 
 
 def test_a_quantile_is_the_bound_of_its_bucket_but_never_above_the_longest() -> None:

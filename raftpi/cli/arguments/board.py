@@ -59,10 +59,30 @@ def add_strip(commands: Commands) -> None:
     )
 
 
+def add_notify(commands: Commands) -> None:
+    text = "check the cluster and report problems (started by systemd)"
+    notify = bare_command(
+        commands, "notify", text, "sudo raftpi notify --test", "raftpi.cli.commands.notify:notify"
+    )
+    add_board_config(notify)
+    mode = notify.add_mutually_exclusive_group()
+    mode.add_argument(
+        "--test",
+        action="store_true",
+        help="send a test message and a heartbeat, as notify.toml beside raftpi.toml says",
+    )
+    mode.add_argument("--validate", metavar="FILE", help="only check this notify.toml")
+
+
 def add_doctor(commands: Commands) -> None:
     text = "check this board and its settings, and suggest improvements"
     doctor = bare_command(
         commands, "doctor", text, "sudo raftpi doctor", "raftpi.cli.commands.board:doctor"
+    )
+    doctor.add_argument(
+        "--acknowledge",
+        action="store_true",
+        help="check nothing, but end the warning about damage that was found on this board's disk",
     )
     add_board_config(doctor)
     add_printing(doctor)
@@ -90,6 +110,7 @@ COMMANDS = {
     "web": add_web,
     "led": add_led,
     "strip": add_strip,
+    "notify": add_notify,
     "doctor": add_doctor,
     "ready": add_ready,
 }

@@ -67,11 +67,16 @@ def strip(arguments: "Namespace") -> int:
 
 def doctor(arguments: "Namespace") -> int:
     """Check this board and print the results. Return 1 if there is a problem."""
+    from raftpi.config.file import load_config
+    from raftpi.doctor.disk import acknowledge_damage
     from raftpi.doctor.examination import examine, problem_count
     from raftpi.doctor.finding import HostSystem, run_command
 
     host = HostSystem(root=Path("/"), run=run_command, has_module=has_module)
-    results = examine(Path(arguments.config).absolute(), host)
+    if arguments.acknowledge:
+        results = [acknowledge_damage(load_config(arguments.config).node.data)]
+    else:
+        results = examine(Path(arguments.config).absolute(), host)
     count = problem_count(results)
     if arguments.json:
         print_json({"findings": [as_json(result) for result in results], "problems": count})

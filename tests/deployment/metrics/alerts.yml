@@ -88,3 +88,22 @@ tests:
         eval_time: 90m
         exp_samples:
           - {labels: '{alertname="RaftpiBackupOld", job="raftpi"}', value: 1}
+
+  - name: a failure does not silence its own warning
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_backup_expected_seconds{job="never"}', values: "172801+15x400"}
+      - {series: 'raftpi_backup_expected_seconds{job="new"}', values: "0+15x400"}
+      - {series: 'raftpi_backup_expected_seconds{job="fine"}', values: "172801+15x400"}
+      - {series: 'raftpi_backup_age_seconds{job="fine"}', values: "60x400"}
+      - {series: 'raftpi_backup_directory_failed{job="gone"}', values: "1x400"}
+      - {series: 'raftpi_scrub_unacknowledged{job="restarted"}', values: "1x400"}
+      - {series: 'raftpi_scrub_unacknowledged{job="acknowledged"}', values: "0x400"}
+      - {series: 'raftpi_scrub_rot_total{job="acknowledged"}', values: "0x200 1x200"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="RaftpiBackupOld", job="never"}', value: 1}
+          - {labels: '{alertname="RaftpiBackupOld", job="gone"}', value: 1}
+          - {labels: '{alertname="RaftpiCardRots", job="restarted"}', value: 1}

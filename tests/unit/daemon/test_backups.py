@@ -1,9 +1,11 @@
 """The daemon knows how old the newest copy on this board is."""
 
+import threading
 import time
 from pathlib import Path
 from unittest.mock import patch
 
+from raftpi.daemon import backups
 from raftpi.daemon.backups import BackupMonitor
 from raftpi.system import clock
 from tests.support.waiting import wait_until
@@ -55,4 +57,45 @@ def test_a_copy_that_cannot_be_read_gives_no_age(tmp_path: Path) -> None:
     with patch.object(Path, "open", side_effect=PermissionError):  # root could read any mode
         monitor.use(tmp_path)
         assert wait_for(monitor, 1) == -1
+    monitor.use(None)
+
+
+def test_a_disk_that_is_gone_is_a_failure_until_it_is_back(tmp_path: Path) -> None:
+    disk, away, monitor = tmp_path / "disk", tmp_path / "away", BackupMonitor()
+
+    def expect(failure: str) -> None:
+        monitor.use(disk)
+        wait_until(lambda: monitor.failure(clock.now_us()) == failure, failure, 30)
+
+    expect(f"cannot read the backup directory {disk}: No such file or directory")
+    with patch.object(backups, "STATE_DIRECTORY", disk):
+        expect("")
+    disk.mkdir()
+    save_copy(disk, time.time())
+    monitor.use(disk)
+    wait_for(monitor, 1)
+    disk.rename(away)
+    disk.mkdir()
+    expect(f"all backups in {disk} are gone")
+    away.rename(disk)
+    expect("")
+    monitor.use(None)
+
+
+def test_a_drive_that_does_not_answer_is_a_failure(tmp_path: Path) -> None:
+    monitor, answers = BackupMonitor(), threading.Event()
+    with patch.object(backups, "copies_in", lambda _: answers.wait() and []):
+        monitor.use(tmp_path)
+        wait_until(lambda: monitor.failure(clock.now_us() + backups.HANG_US), "a failure", 30)
+        answers.set()
+    monitor.use(None)
+
+
+def test_a_restart_does_not_delay_the_warning_about_a_first_backup(tmp_path: Path) -> None:
+    config, monitor = tmp_path / "raftpi.toml", BackupMonitor()
+    config.touch()
+    assert monitor.expected_us(clock.now_us()) == -1
+    with patch("time.time", return_value=time.time() + 50 * HOUR_S):
+        monitor.use(tmp_path, str(config))
+    assert monitor.expected_us(clock.now_us()) > 49 * HOUR_S * 1_000_000
     monitor.use(None)

@@ -43,7 +43,7 @@ def busy() -> NodeStatus:
             last_day=WearSpan(over_us=DAY_US, page_bytes=1000),
             endurance_bytes=365_000,
         ),
-        scrub=ScrubStatus(pass_count=2, rot_count=1),
+        scrub=ScrubStatus(pass_count=2, rot_count=1, unacknowledged_count=3),
         counters={"garbage from peers": 4},
         data_bytes=950,
         data_limit_bytes=1_000,
@@ -54,6 +54,8 @@ def busy() -> NodeStatus:
         spare_count=0,
         backup_us_ago=DAY_US,
         backup_count=7,
+        backup_expected_us=2 * DAY_US,
+        backup_failure="gone",
     )
 
 
@@ -87,6 +89,9 @@ def test_the_metrics_of_a_node_are_in_seconds_and_bytes(
         "raftpi_longest_silence_seconds": 75,
         "raftpi_voters_spare": 0,
         "raftpi_backups": 7,
+        "raftpi_backup_expected_seconds": 172_800,
+        "raftpi_backup_directory_failed": 1,
+        "raftpi_scrub_unacknowledged": 3,
         "raftpi_backup_age_seconds": 86_400,
         "raftpi_data_bytes": 950,
         "raftpi_data_limit_bytes": 1_000,

@@ -1,0 +1,170 @@
+"""Follows the timer's report, the gateway's certificate and the record of damage, for the status.
+
+This has a thread of its own: the event loop must not wait for a disk, and the thread for backups
+may wait for a network drive.
+"""
+
+import threading
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from raftpi.config.file import Config, load_config
+from raftpi.config.report_file import Report, is_timer_enabled, read_report, report_path
+from raftpi.errors import ConfigurationError
+from raftpi.status import ReportStatus, ScrubStatus
+from raftpi.system import clock
+from raftpi.system.damage_record import DamageRecord, read_damage, write_damage
+from raftpi.system.file_changes import FileChanges
+
+LOOK_S = 10.0
+CLOSE_S = 2.0
+FAILURE_CHARS = 300
+
+
+class BoardFiles:
+    """What these files said at the last `look`. The other methods do not use the disk."""
+
+    def __init__(self, config: Config, config_path: str) -> None:
+        """Look for the first time, so that no warning is missing after a restart."""
+        self._config, self._config_path = config, config_path
+        self._config_changes = FileChanges(Path(config_path))
+        self._web = config.web
+        self._certificate_changes: FileChanges | None = None
+        self._expiry_s: float | None = None
+        self.certificate_failure = ""
+        # The report, and when it was written by `system.clock`; the date of its file.
+        self._report: tuple[Report, int] | None = None
+        self._written_s: float | None = None
+        self._scrub = ScrubStatus()
+        # The record, and how much of `ScrubStatus.rot_count` has been added to it.
+        self._damage = DamageRecord(), 0
+        self._is_due, self._is_closed = threading.Event(), False
+        self._thread = threading.Thread(target=self._run, name="raftpi files", daemon=True)
+        self.look()
+
+    def start(self) -> None:
+        """Look regularly from now on."""
+        self._thread.start()
+
+    def look_soon(self) -> None:
+        self._is_due.set()
+
+    def close(self) -> None:
+        """End the thread, after it has recorded the remaining damage."""
+        self._is_closed = True
+        self.look_soon()
+        self._thread.join(CLOSE_S)
+
+    def note(self, scrub: ScrubStatus) -> None:
+        """Have new findings of the scrub recorded."""
+        if scrub.rot_count != self._scrub.rot_count:
+            self._scrub = scrub
+            self.look_soon()
+
+    def with_damage(self, scrub: ScrubStatus) -> ScrubStatus:
+        """Return `scrub` with the damage that is not acknowledged."""
+        record, added_count = self._damage
+        count = record.place_count + scrub.rot_count - added_count
+        if not count:
+            return scrub
+        return replace(scrub, unacknowledged_count=count, last_rot=scrub.last_rot or record.last)
+
+    def certificate_left_us(self) -> int:
+        """See `NodeStatus`."""
+        expiry_s = self._expiry_s
+        return -1 if expiry_s is None else max(0, -_age_us(expiry_s))
+
+    def report(self, now_us: int) -> ReportStatus:
+        if (found := self._report) is None:
+            return ReportStatus()
+        report, written_us = found
+        return ReportStatus(
+            written_us_ago=max(0, now_us - written_us),
+            compared_us_ago=max(0, _age_us(report.compared_s)) if report.compared_s > 0 else -1,
+            differing=tuple(f"{one:016x}" for one in report.differing),
+            has_majority=report.has_majority,
+            check_failure=_shortened(report.check_failure),
+            delivery_failure=_shortened(report.delivery_failure),
+            can_send=report.can_send,
+            message_number=report.message_number,
+            message_digest=_shortened(report.message_digest),
+        )
+
+    def look(self) -> None:
+        """Read what has changed, and record new damage."""
+        self._update_damage()
+        self._read_report()
+        self._read_certificate()
+
+    def _run(self) -> None:
+        while not self._is_closed:
+            self._is_due.wait(LOOK_S)
+            self._is_due.clear()
+            self.look()
+        self._update_damage()
+
+    def _update_damage(self) -> None:
+        scrub, (record, added_count) = self._scrub, self._damage
+        data = Path(self._config.node.data)
+        try:
+            record = read_damage(data)
+        except OSError as error:
+            record = DamageRecord(max(1, record.place_count), _shortened(str(error)))
+        if new_count := scrub.rot_count - added_count:
+            record = DamageRecord(record.place_count + new_count, scrub.last_rot)
+            try:
+                write_damage(data, record)
+            except OSError:
+                return  # the status still counts it, and the next look tries again
+        self._damage = record, scrub.rot_count
+
+    def _read_report(self) -> None:
+        path = report_path(self._config)
+        try:
+            written_s = path.stat().st_mtime
+        except OSError:
+            written_s = None
+        report = read_report(path)
+        if report is None and not is_timer_enabled(self._config):
+            self._report = None
+            return
+        # The date counts only once, so that a later step of the wall clock changes no age.
+        if self._report is not None and written_s == self._written_s:
+            _, written_us = self._report
+        else:
+            written_us = clock.now_us() - (max(0, _age_us(written_s)) if written_s else 0)
+        self._report, self._written_s = (report or Report(), written_us), written_s
+
+    def _read_certificate(self) -> None:
+        # Nobody reloads the daemon for [web].
+        if self._config_changes.take():
+            try:
+                self._web, self._certificate_changes = load_config(self._config_path).web, None
+            except ConfigurationError as error:
+                self._config_changes.failed(error)
+        certificate, key = self._web.certificate, self._web.certificate_key
+        if certificate is None:
+            self._expiry_s, self.certificate_failure = None, ""
+            return
+        if self._certificate_changes is None or self.certificate_failure:
+            self._certificate_changes = FileChanges(certificate, key)
+        elif not self._certificate_changes.take():
+            return
+        # Only boards with a certificate spend memory on OpenSSL.
+        from raftpi.system.certificate import expiry_s
+
+        try:
+            self._expiry_s, self.certificate_failure = expiry_s(certificate, key), ""
+        except (OSError, ValueError) as error:
+            # The gateway keeps its former certificate, so that one's time stays too.
+            self.certificate_failure = f"{certificate} or its key cannot be used: {error}"
+
+
+def _age_us(wall_s: float) -> int:
+    return int((time.time() - wall_s) * 1_000_000)  # noqa: TID251  # these are dates
+
+
+def _shortened(text: str) -> str:
+    """Return the beginning of a text, in characters that a status can encode."""
+    return text[:FAILURE_CHARS].encode(errors="replace").decode()

@@ -1,0 +1,41 @@
+"""Checks the TLS certificate of a gateway, and finds when it expires."""
+
+import binascii
+import ssl
+from datetime import datetime
+from pathlib import Path
+
+_VERSION_TAG, _UTC_TIME_TAG = 0xA0, 0x17
+
+
+def expiry_s(certificate: Path, key: Path | None) -> float:
+    """Return when the first certificate of a PEM file expires, in seconds of the wall clock.
+
+    Raises OSError or ValueError if a server cannot use these files. The module `ssl` tells this
+    time only of a peer or an authority, so it is read as RFC 5280, section 4.1, describes.
+    """
+    # Without a password, OpenSSL would ask for that of an encrypted key on the terminal.
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password="")
+    text = certificate.read_bytes().partition(b"CERTIFICATE-----")[2].partition(b"-----")[0]
+    (_, signed), *_ = _elements(binascii.a2b_base64(text))
+    (_, body), *_ = _elements(signed)
+    _serial, _signature, _issuer, validity, *_ = (
+        content for tag, content in _elements(body) if tag != _VERSION_TAG
+    )
+    _not_before, (tag, not_after) = _elements(validity)
+    if tag == _UTC_TIME_TAG:
+        not_after = (b"20" if not_after < b"50" else b"19") + not_after
+    return datetime.strptime(not_after.decode(), "%Y%m%d%H%M%S%z").timestamp()
+
+
+def _elements(data: bytes) -> list[tuple[int, bytes]]:
+    """Return the tag and the content of each DER element in `data`."""
+    found = []
+    while data:
+        (tag, length), start = data[:2], 2
+        if length & 0x80:
+            start += length & 0x7F
+            length = int.from_bytes(data[2:start])
+        found.append((tag, data[start : start + length]))
+        data = data[start + length :]
+    return found
