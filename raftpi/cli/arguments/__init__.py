@@ -60,6 +60,7 @@ GROUPS = {
         "web": "board",
         "led": "board",
         "strip": "board",
+        "notify": "board",
         "kubernetes": "kubernetes",
     },
     "test with faults": {"chaos": "cluster", "sim": "algorithm", "search": "algorithm"},

@@ -65,7 +65,7 @@ def add_notify(commands: Commands) -> None:
         commands, "notify", text, "sudo raftpi notify --test", "raftpi.cli.commands.notify:notify"
     )
     add_board_config(notify)
-    mode = notify.add_mutually_exclusive_group()
+    mode = notify.add_alternatives()
     mode.add_argument(
         "--test",
         action="store_true",

@@ -16,6 +16,8 @@ from tests.deployment.systemd.unit_file import (
     HEATER,
     LAMP,
     MQTT,
+    NOTIFY,
+    NOTIFY_TIMER,
     STRIP,
     SYSUSERS,
     TMPFILES,
@@ -49,8 +51,8 @@ def systemd_is_installed() -> None:
 
 @pytest.mark.parametrize(
     "unit",
-    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT],
-    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt"],
+    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT, NOTIFY],
+    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt", "notify"],
 )
 def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
     done = run("systemd-analyze", "security", "--offline=true", "--no-pager", str(unit))
@@ -61,7 +63,18 @@ def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
 
 def test_systemd_understands_every_line(tmp_path: Path) -> None:
     copies = []
-    for unit in (DAEMON, LAMP, STRIP, GATEWAY, HEATER, MQTT, BACKUP, BACKUP_TIMER):
+    for unit in (
+        DAEMON,
+        LAMP,
+        STRIP,
+        GATEWAY,
+        HEATER,
+        MQTT,
+        BACKUP,
+        BACKUP_TIMER,
+        NOTIFY,
+        NOTIFY_TIMER,
+    ):
         # The programs exist only on boards. Everything else is the same as there.
         text = re.sub(r"(?m)^(ExecStart(?:Post)?=[-+]*)\S+", r"\1/bin/true", unit.read_text())
         copies.append(tmp_path / unit.name)

@@ -64,7 +64,7 @@ OTHER_COMMANDS = {
     *("demo", "cluster", "node", "web", "discover", "fsck", "rejoin", "recover", "led", "doctor"),
     "strip",
     *("keys", "web-token", "sim", "search", "help", "version", "completion"),
-    *("ready", "kubernetes"),
+    *("ready", "kubernetes", "notify"),
 }
 
 

@@ -1,0 +1,1 @@
+"""What raftpi-notify.timer runs: check the cluster, and tell its owner about problems."""

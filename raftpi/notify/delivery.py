@@ -1,0 +1,79 @@
+"""Deliver messages and heartbeats. A failure is returned as a text that contains no secret."""
+
+import base64
+import http.client
+import os
+import signal
+import ssl
+import subprocess
+from contextlib import closing
+from urllib.parse import unquote_to_bytes, urlsplit
+
+from raftpi.notify.settings import Settings
+
+TIMEOUT_S = 30
+# ntfy turns a message of more than 4,096 bytes into an attachment (docs.ntfy.sh/publish).
+TEXT_LIMIT_BYTES = 4000
+
+
+def send_message(settings: Settings, text: str) -> dict[str, str]:
+    """Send a text to each destination. Return the failure of each by its setting, or ""."""
+    body = f"{text}\n".encode(errors="replace")
+    if len(body) > TEXT_LIMIT_BYTES:
+        start = body[:TEXT_LIMIT_BYTES].decode(errors="ignore")
+        body = f"{start}…\nFor the rest, run: raftpi status --check\n".encode()
+    results = {"url": _request(settings.url, body)} if settings.url else {}
+    return results | ({"command": _run(settings.command, body)} if settings.command else {})
+
+
+def send_heartbeat(settings: Settings) -> dict[str, str]:
+    """Call the heartbeat URL with GET, if there is one. The result is like `send_message`'s."""
+    url = settings.heartbeat_url
+    return {"heartbeat_url": _request(url, None)} if url else {}
+
+
+def failures(results: dict[str, str]) -> str:
+    """Return the failures among these results as one line."""
+    return "; ".join(f"{name}: {failure}" for name, failure in results.items() if failure)
+
+
+def _request(url: str, body: bytes | None) -> str:
+    # urllib would follow a redirect without the body, and report success.
+    parts = urlsplit(url)
+    headers = {"User-Agent": "raftpi", "Content-Type": "text/plain; charset=utf-8"}
+    login, _, host = parts.netloc.rpartition("@")
+    if login:
+        headers["Authorization"] = f"Basic {base64.b64encode(unquote_to_bytes(login)).decode()}"
+    target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
+    try:
+        with closing(kind(host, timeout=TIMEOUT_S)) as connection:
+            connection.request("GET" if body is None else "POST", target, body, headers)
+            with connection.getresponse() as reply:
+                return "" if reply.status // 100 == 2 else f"HTTP status {reply.status}"
+    except ssl.SSLCertVerificationError:
+        return "the server's certificate is not trusted, or the board's date is wrong"
+    except TimeoutError:
+        return f"no answer in {TIMEOUT_S} s"
+    except (OSError, ValueError, http.client.HTTPException) as error:
+        return getattr(error, "strerror", None) or type(error).__name__
+
+
+def _run(command: str, body: bytes) -> str:
+    try:
+        with subprocess.Popen(
+            ["/bin/sh", "-c", command],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            start_new_session=True,
+        ) as process:
+            try:
+                process.communicate(body, TIMEOUT_S)
+            finally:
+                if process.returncode is None:
+                    os.killpg(process.pid, signal.SIGKILL)
+    except subprocess.TimeoutExpired:
+        return f"not finished in {TIMEOUT_S} s"
+    except OSError as error:
+        return str(error.strerror)
+    return f"exit code {process.returncode}" if process.returncode else ""

@@ -1,0 +1,56 @@
+"""Settings, requests and commands."""
+
+import pytest
+
+from raftpi.errors import ConfigurationError
+from raftpi.notify import delivery
+from raftpi.notify.delivery import send_heartbeat, send_message
+from raftpi.notify.settings import Settings, read_settings
+from tests.support.receiver import receiving, requests
+
+
+def test_the_text_arrives_unchanged(tmp_path):
+    log, text = tmp_path / "log", "küche $(echo 1) 'x\nTitle: y"
+    with receiving(log) as url:
+        url = url.replace("//", "//a:b%40@") + "/t?p=1"
+        settings = Settings(url=url, command=f"cat > {tmp_path}/text", heartbeat_url=url)
+        assert send_message(settings, text) == {"url": "", "command": ""}
+        assert send_heartbeat(settings) == {"heartbeat_url": ""}
+    assert requests(log) == [{"path": "/t?p=1", "body": f"{text}\n", "login": "Basic YTpiQA=="}]
+    assert (tmp_path / "text").read_text() == f"{text}\n"
+    assert len(requests(log, "GET")) == 1
+
+
+def test_a_long_text_is_cut_between_characters(tmp_path):
+    send_message(Settings(command=f"cat > {tmp_path}/text"), "€" * 5000)
+    assert 4000 < len((tmp_path / "text").read_text().encode()) < 4096
+
+
+def test_failures_are_named_without_the_secret(tmp_path, monkeypatch):
+    with receiving(tmp_path / "log") as url:
+        for code in (301, 429):
+            assert send_message(Settings(url=f"{url}/{code}"), "") == {"url": f"HTTP status {code}"}
+    assert send_message(Settings(url=url), "") == {"url": "Connection refused"}
+    assert send_message(Settings(command="exit 3"), "") == {"command": "exit code 3"}
+    monkeypatch.setattr(delivery, "TIMEOUT_S", 0.01)
+    assert "not finished" in send_message(Settings(command="sleep 999 | cat"), "")["command"]
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("url = SECRET", "not valid TOML"),
+        ('url = "http://localhost/SECRET"\ncommand = "cat"', "not both"),
+        ('uri = "SECRET"', "uri is unknown"),
+        ('command = ["SECRET"]', "must be text"),
+        ('url = "localhost/SECRET"', "must be like"),
+        ('url = "http://localhost:SECRET"', "must be like"),
+        ('heartbeat_url = "http://localhost/SECRET x"', "must be like"),
+    ],
+)
+def test_a_mistake_is_named_without_the_secret(tmp_path_factory, line, cause):
+    path = tmp_path_factory.mktemp("settings") / "notify.toml"
+    path.write_text(line)
+    with pytest.raises(ConfigurationError, match=cause) as caught:
+        read_settings(path)
+    assert "SECRET" not in str(caught.value)
