@@ -435,7 +435,11 @@ def _known_fields(kind: type, values: dict[str, Any]) -> dict[str, Any]:
 
 
 def _field_values(value: Any) -> dict[str, Any]:
-    return {name: getattr(value, name) for name in _NAMES[type(value)]}
+    values = {name: getattr(value, name) for name in _NAMES[type(value)]}
+    # Without damage, `scrub` keeps the bytes of earlier releases. Those ignore this field.
+    if values.get("unacknowledged_count") == 0:
+        del values["unacknowledged_count"]
+    return values
 
 
 _NAMES: dict[type, tuple[str, ...]] = {
