@@ -113,6 +113,7 @@ def make_node(config: Config, store: NodeStorage, journal: Journal, data_limit_b
         scrub_pass_us=config.storage.scrub_pass_s * 1_000_000,
         data_limit_bytes=data_limit_bytes,
         feature_level=FEATURE_LEVEL,
+        lease_ages=store.lease_ages(),
     )
     node.add_unused_log_bytes(recovered.unused_log_bytes)
     store.forget_entries()

@@ -23,6 +23,9 @@ USUAL_TTL_MS = 10_000
 # is replicated.
 UNKNOWN_HOLDER = b"perhaps a program from before the recovery"
 
+# See `Lease.is_long`. Never change it: a node relies on other nodes to log the same renewals.
+LONG_TTL_MS = 600_000
+
 # How many ended leases are remembered for `take_changes`.
 ENDED_COUNT = 10_000
 
@@ -33,6 +36,11 @@ class Lease(NamedTuple):
     ttl_ms: int
     is_renewable: bool = True
     ends_with_keys: bool = False
+
+    @property
+    def is_long(self) -> bool:
+        """Whether its time goes on across elections. That ends for good if it requests a lock."""
+        return self.ends_with_keys and self.ttl_ms > LONG_TTL_MS
 
 
 class Claim(NamedTuple):
@@ -84,12 +92,14 @@ class LeaseTable:
         "_ended",
         "_granted",
         "_locks_of",
+        "_long_count",
         "_names",
         "all_locks_lease",
         "cost",
         "leases",
         "locks",
         "longest_ttl_ms",
+        "newest_long_lease",
         "size_bytes",
     )
 
@@ -101,6 +111,9 @@ class LeaseTable:
         self.cost = 0
         self.all_locks_lease = 0
         self.longest_ttl_ms = USUAL_TTL_MS
+        # No long lease has a higher id. It is 0 while there is none.
+        self.newest_long_lease = 0
+        self._long_count = 0
         self._names: list[bytes] = []
         self._locks_of = ShardedDict[int, set[bytes]](by_range)
         self._granted: dict[int, int] = {}
@@ -112,6 +125,9 @@ class LeaseTable:
         self.leases[lease] = terms
         self._granted[lease] = terms.ttl_ms * 1000
         self.size_bytes += LEASE_MEMORY_BYTES
+        if terms.is_long:
+            self._long_count += 1
+            self.newest_long_lease = lease
 
     def stop_renewals(self, lease: int) -> None:
         """Let an existing lease run out."""
@@ -124,6 +140,7 @@ class LeaseTable:
         """
         if name in self._locks_of.get(claim.lease, ()):
             raise CommandRefused("the lease has requested this lock already")
+        self._uncount(self.leases[claim.lease])
         # Its keys must not end it any more: the holder of a lock trusts its lease for the whole
         # time to live.
         self.leases[claim.lease] = self.leases[claim.lease]._replace(ends_with_keys=False)
@@ -158,6 +175,7 @@ class LeaseTable:
         ended = set(leases)
         names: set[bytes] = set()
         for lease in sorted(ended):
+            self._uncount(self.leases[lease])
             del self.leases[lease]
             names |= self._locks_of.pop(lease, set())
             self.size_bytes -= LEASE_MEMORY_BYTES
@@ -244,6 +262,11 @@ class LeaseTable:
             del self._names[bisect_left(self._names, name)]
             self.size_bytes -= len(name) + LOCK_MEMORY_BYTES
         return [self.state_of(name, index)]
+
+    def _uncount(self, terms: Lease) -> None:
+        self._long_count -= terms.is_long
+        if not self._long_count:
+            self.newest_long_lease = 0
 
     def _forget_claim(self, lease: int, name: bytes) -> None:
         names = self._locks_of[lease]

@@ -5,8 +5,7 @@ and `DiskSpaceMonitor` decide when the next job is due; `WriteFairness` decides 
 job uses the disk next.
 
 The scrub reads one small slice at a time, after all other disk work, evenly spread so that every
-file is read once in `pass_us`. It writes nothing, so an idle node with an undamaged disk writes
-nothing.
+file is read once in `pass_us`. It writes nothing to an undamaged disk.
 """
 
 from collections.abc import Callable, Iterator
@@ -25,6 +24,7 @@ from raftpi.node.interfaces import (
     ScrubSlice,
     SnapshotChunk,
     SnapshotOrigin,
+    StoreAges,
     WriteSnapshot,
 )
 from raftpi.node.snapshots import NodeSnapshots
@@ -83,6 +83,9 @@ class DiskJobRunner:
         if isinstance(job, ScrubSlice):
             step = self._scrub.step(job.limit_bytes) if self._scrub is not None else ScrubStep()
             return JobDone(job=job, chunk=None, scrub=step)
+        if isinstance(job, StoreAges):
+            self._store.store_lease_ages(job.ages)
+            return JobDone(job=job, chunk=None)
         if isinstance(job, CheckFreeSpace):
             self._store.look_for_space()
             return JobDone(job=job, chunk=None)

@@ -13,6 +13,7 @@ from raftpi.node.events import NodeEvent
 from raftpi.raft.log import SnapshotMeta
 from raftpi.raft.messages import NodeMessage
 from raftpi.raft.ready import Batch, ChunkWanted
+from raftpi.storage.ages_file import StoredAges
 from raftpi.storage.scrub import ScrubStep
 
 
@@ -74,6 +75,13 @@ class CheckFreeSpace:
     """Check whether a full disk has free space again. This job writes nothing."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StoreAges:
+    """Store how old the long leases are, for the next start."""
+
+    ages: StoredAges
+
+
 DiskJob = (
     BeginSnapshot
     | WriteSnapshot
@@ -82,6 +90,7 @@ DiskJob = (
     | ReadChunk
     | ScrubSlice
     | CheckFreeSpace
+    | StoreAges
 )
 
 

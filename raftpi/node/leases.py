@@ -1,13 +1,13 @@
 """When leases end, by the clock of the leader.
 
-A lease ends if its owner was silent for its time to live. Only the leader counts that time, and
-writes nothing to disk for it. Its owner trusts the lease for a shorter time than the leader does,
-so it has stopped before anybody else can get the same lock. docs/RAFT.md shows why, and why each
-rule here is needed:
+A lease ends if its owner was silent for its time to live. Only the leader counts that time. Its
+owner trusts the lease for a shorter time than the leader does, so it has stopped before anybody
+else can get the same lock. docs/RAFT.md shows why, and why each rule here is needed:
 
 - A renewal counts from its arrival, once a round of heartbeats that began afterwards has shown that
   this node still leads.
-- A new leader knows no renewal, so it counts the whole time anew for every lease.
+- A new leader knows no renewal, so it counts the whole time anew. Only the time of a long lease
+  goes on, see `lease_ages.py`.
 - When the time is over, the leader appends an `ExpireLeases` with its term. It never renews these
   leases again, and nobody else appends this command.
 """
@@ -23,6 +23,7 @@ from raftpi.kv.sharded_dict import ShardedDict, by_range
 from raftpi.node.budget import PIECE_COUNT, Budget
 from raftpi.node.disk_jobs import NEVER_US
 from raftpi.node.interfaces import QueryAnswered, RequestOutcome, RequestRejected
+from raftpi.node.lease_ages import ANNOUNCEMENT, STORE_INTERVAL_US, LeaseAges, renewal_notice
 from raftpi.node.rounds import ConfirmedRounds
 from raftpi.node.state_machine import LeaseMachine
 from raftpi.raft.driver import Driver
@@ -61,8 +62,14 @@ class LeaseTimers:
     """
 
     def __init__(
-        self, driver: Driver, budget: Budget, add_outcome: Callable[[RequestOutcome], None]
+        self,
+        driver: Driver,
+        budget: Budget,
+        ages: LeaseAges,
+        add_outcome: Callable[[RequestOutcome], None],
+        give_up: Callable[[list[object]], None],
     ) -> None:
+        """`give_up` answers requests so that their clients repeat them."""
         self.due_us = NEVER_US
         self.renewals: ConfirmedRounds[Renewal | LeaseRead] = ConfirmedRounds(
             driver, RENEWAL_READ_ID
@@ -70,6 +77,13 @@ class LeaseTimers:
         self._driver = driver
         self._add_outcome = add_outcome
         self._budget = budget
+        self._give_up = give_up
+        self._ages = ages
+        self._is_long: Callable[[int], bool] = lambda lease: False
+        # The term whose checks allow for the ages of long leases.
+        self._aged_term = 0
+        # The term, the newest long lease and the time of the last announcement.
+        self._announced = (0, 0, 0)
         self._term = 0
         self._ttls_us: Mapping[int, int] = {}
         # Leases count from `_began_us`, unless they were granted or renewed since.
@@ -103,6 +117,7 @@ class LeaseTimers:
     def count_anew(self, machine: LeaseMachine, now_us: int) -> None:
         """Count the time of all leases of this machine from now on."""
         self._ttls_us = machine.lease_ttls()
+        self._is_long = machine.is_long_lease
         self._began_us = now_us
         self._counted_from_us = ShardedDict(by_range)
         if self._term:
@@ -117,6 +132,12 @@ class LeaseTimers:
     def commands_applied(self, machine: LeaseMachine, now_us: int) -> None:
         """Count the time of new leases from now on, and forget those that have ended."""
         granted, ended = machine.take_lease_changes()
+        if ended:
+            self._ages.leases_ended(ended)
+        if self._aged_term < self._term == self._ages.term:
+            self._aged_term = self._term
+            if self._ages.due_us < NEVER_US:
+                self._replace_checks()
         if self._term == 0 or not (granted or ended):
             return
         for lease, ttl_us in granted:
@@ -128,6 +149,20 @@ class LeaseTimers:
         if len(self._checks) > 2 * len(self._ttls_us) + OLD_CHECK_COUNT:
             self._replace_checks()
         self._set_due()
+
+    def announce(self, machine: LeaseMachine, now_us: int) -> None:
+        """Append the announcement if this node leads and it is due. Call it if leases are long.
+
+        It is repeated for new leases, at most hourly: a node that has restarted while there was no
+        long lease has not stored it.
+        """
+        raft = self._driver.raft
+        if raft.role is not Role.LEADER:
+            return
+        term, newest, announced_us = self._announced
+        is_old = machine.newest_long_lease > newest and now_us - announced_us >= STORE_INTERVAL_US
+        if (term != raft.current_term or is_old) and self._append(ANNOUNCEMENT, now_us):
+            self._announced = (raft.current_term, machine.newest_long_lease, now_us)
 
     def renew(self, request: object, lease: int, now_us: int) -> None:
         """Renew a lease from now on, if this node still leads."""
@@ -160,6 +195,7 @@ class LeaseTimers:
         """Count the renewals that are confirmed. Answer them, and the reads that are."""
         if not self._is_counting:
             return  # `leadership_lost` answers them
+        without_notice: list[Renewal] = []
         for _, renewal in self.renewals.take(applied_index, self._budget, "renew"):
             if isinstance(renewal, LeaseRead):
                 self._add_outcome(self._description(renewal, machine, applied_index, now_us))
@@ -167,12 +203,21 @@ class LeaseTimers:
             lease = renewal.lease
             is_known = lease in self._ttls_us and lease not in self._ending
             if is_known and machine.is_renewable(lease):
+                if machine.is_long_lease(lease) and not self._ages.has_notice(lease):
+                    without_notice.append(renewal)
+                    continue
                 counted_from_us = self._counted_from_us.get(lease, self._began_us)
                 self._counted_from_us[lease] = max(counted_from_us, renewal.arrived_us)
                 self._add_outcome(QueryAnswered(renewal.request, applied_index, b""))
             else:
                 reason = f"lease {lease} has ended"
                 self._add_outcome(RequestRejected(request=renewal.request, reason=reason))
+        if without_notice:
+            index = self._append(renewal_notice(one.lease for one in without_notice), now_us)
+            if index:
+                self.renewals.wait_for(index, [*without_notice])
+            else:
+                self._give_up([one.request for one in without_notice])
 
     def end_expired(self, machine: LeaseMachine, now_us: int) -> None:
         """Append the end of leases whose time is over. If there are many, the others follow.
@@ -197,9 +242,9 @@ class LeaseTimers:
                     expired.append(lease)
                     self._budget.spend(1 + sum(map(len, machine.lease_names(lease) or ())))
         if expired:
+            expired = list(dict.fromkeys(expired))  # a lease can have two checks
             command = pack_extended(None, ExpireLeases(term=self._term, leases=tuple(expired)))
-            event = Propose([command], EntryKind.EXTENDED)
-            if self._driver.step(event, now_us).index:
+            if self._append(command, now_us):
                 self._ending.update(expired)
             else:
                 # The leadership is being transferred, or the disk is full. If this node still leads
@@ -209,8 +254,16 @@ class LeaseTimers:
                     heappush(self._checks, (retry_us, lease))
         self._set_due()
 
+    def _append(self, command: bytes, now_us: int) -> int:
+        """Return the index of the new entry, or 0 if none can be appended now."""
+        return self._driver.step(Propose([command], EntryKind.EXTENDED), now_us).index
+
     def _end_us(self, lease: int) -> int:
-        return self._counted_from_us.get(lease, self._began_us) + self._ttls_us[lease]
+        from_us = self._counted_from_us.get(lease, self._began_us)
+        # Before an entry of its own term is applied, a leader may not know all renewal notices.
+        if self._ages.term == self._term and self._is_long(lease):
+            from_us = min(from_us, self._ages.counted_from_us(lease))
+        return from_us + self._ttls_us[lease]
 
     def _replace_checks(self) -> None:
         """Drop all checks, and begin to make a new one for each lease."""

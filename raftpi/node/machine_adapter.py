@@ -14,13 +14,16 @@ _LENGTH_BYTES = 8
 class _WithoutLeases:
     """The `LeaseMachine` of a state that has no leases and no locks."""
 
-    lease_count = lock_count = longest_ttl_ms = all_locks_lease = 0
+    lease_count = lock_count = longest_ttl_ms = all_locks_lease = newest_long_lease = 0
 
     def lease_ttls(self) -> Mapping[int, int]:
         return {}
 
     def take_lease_changes(self) -> tuple[list[tuple[int, int]], list[int]]:
         return [], []
+
+    def is_long_lease(self, lease: int) -> bool:
+        return False
 
     def is_renewable(self, lease: int) -> bool:
         return False

@@ -25,12 +25,15 @@ from raftpi.node.interfaces import (
     NO_OUTPUT,
     NO_RESULTS,
     CheckFreeSpace,
+    FinishSnapshot,
     JobDone,
     NodeOutput,
     NodeResults,
     RequestRejected,
+    StoreAges,
 )
 from raftpi.node.leader_probe import PROBE_ID, PROBE_MESSAGES, LeaderProbe
+from raftpi.node.lease_ages import LeaseAges
 from raftpi.node.leases import LeaseTimers
 from raftpi.node.members import (
     HelloBeforeContact,
@@ -74,6 +77,7 @@ from raftpi.raft.messages import (
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Batch, HardState, Role, RoleChange
 from raftpi.raft.state import Limits, Random
+from raftpi.storage.ages_file import StoredAges
 
 SNAPSHOT_ENTRY_COUNT = 20_000
 SNAPSHOT_LOG_BYTES = 32 * 1024 * 1024
@@ -105,6 +109,7 @@ class Node:
         feature_level: int = FIRST_LEVEL,
         sends_probes: bool = True,
         turn_cost: int = 0,
+        lease_ages: StoredAges | None = None,
     ) -> None:
         """Continue from the recovered state.
 
@@ -117,7 +122,7 @@ class Node:
         `data_limit_bytes` is how much data fits into the memory of this node, or 0 for no limit.
         `feature_level` is the highest level that this node knows and announces, see
         `feature_level.py`. `sends_probes`: see `leader_probe.py` and `LinkMonitor`.
-        `turn_cost`: see `Budget`.
+        `turn_cost`: see `Budget`. `lease_ages`: see `LeaseAges`.
         """
         self.replica_id, self.node_id = replica_id, node_id
         self.machine, self.bootstrap = machine, bootstrap
@@ -179,10 +184,16 @@ class Node:
             self.data_limits,
             budget,
         )
-        add_outcome = self._requests.add_outcome
-        self.levels = FeatureLevels(driver, self.liveness, feature_level, add_outcome)
-        self.watches = Watches(driver, budget, add_outcome, self._requests.reject_for_now)
-        self._leases = LeaseTimers(driver, budget, add_outcome)
+        self.levels = FeatureLevels(
+            driver, self.liveness, feature_level, self._requests.add_outcome
+        )
+        self.watches = Watches(
+            driver, budget, self._requests.add_outcome, self._requests.reject_for_now
+        )
+        self._ages = LeaseAges(lease_ages, self.raft.state.log, now_us)
+        self._leases = LeaseTimers(
+            driver, budget, self._ages, self._requests.add_outcome, self._requests.give_up
+        )
         if snapshot is not None:
             self._configure_machine(snapshot.configuration)
         self._reported_level = machine.level
@@ -278,6 +289,8 @@ class Node:
 
     def job_done(self, done: JobDone, now_us: int) -> None:
         """Handle the result of a disk job that `answer` returned."""
+        if isinstance(done.job, StoreAges):
+            return
         if isinstance(done.job, CheckFreeSpace):
             self.space.check_done(now_us)
             return
@@ -426,6 +439,9 @@ class Node:
         if log.configuration_index == 0:
             self._advance_bootstrap(now_us)
         driver.tick(now_us)
+        if self._ages.due_us < NEVER_US:
+            # In the turn of the election, so that it is sent with the first entry of the term.
+            self._leases.announce(self.machine, now_us)
         if now_us >= self._leases.due_us:
             self._leases.end_expired(self.machine, now_us)
         self._links.advance(now_us)
@@ -497,6 +513,9 @@ class Node:
                 self.machine, self.applied_index, self._applied_configuration
             )
         jobs = self._snapshots.take_jobs()
+        # Ages from before the newest snapshot are of no use at a start.
+        if now_us >= self._ages.due_us or (jobs and FinishSnapshot in map(type, jobs)):
+            jobs = self._ages.take_job(now_us) + jobs
         if now_us >= self.scrubbing.due_us:
             jobs += self.scrubbing.take_job(now_us)
         if now_us >= self.space.due_us:
@@ -529,6 +548,7 @@ class Node:
             self.scrubbing.due_us,
             self.space.due_us,
             self._leases.due_us,
+            self._ages.due_us,
             self.levels.due_us,
             self._links.due_us,
             self.watches.due_us,
@@ -725,6 +745,7 @@ class Node:
             except Exception as error:
                 raise EntryFailed(entries[0].index, entries[-1].index) from error
             self.applied_index = entries[-1].index
+            self._ages.applied(entries[-1], self.machine, now_us)
             cost = self.machine.take_cost()
             self._snapshots.applied(entries, cost)
             self.budget.spend(len(entries) + cost, size_bytes(entries))
@@ -781,6 +802,7 @@ class Node:
         self.applied_index = snapshot.index
         self._requests.release_growth(self.applied_index)
         self._applied_configuration = (snapshot.configuration_index, snapshot.configuration)
+        self._ages.skip_to(snapshot.index, snapshot.term)
         self._leases.count_anew(self.machine, now_us)
         self.watches.machine_replaced(now_us)
         if self.machine.level != self._reported_level:

@@ -55,6 +55,11 @@ class ConfirmedRounds(Generic[Item]):
             if items is not None:
                 self._confirmed.append((read.index, items))
 
+    def wait_for(self, index: int, items: list[Item]) -> None:
+        """Let items that `take` has yielded wait again, until the entry at `index` is applied."""
+        self._confirmed.append((index, items))
+        self.is_waiting = True
+
     def take(self, applied_index: int, budget: Budget, work: Work) -> Iterator[tuple[int, Item]]:
         """Remove and yield items that wait no more, with the commit index of their round."""
         for index, items in self._confirmed:

@@ -143,6 +143,13 @@ class LeaseMachine(MeteredMachine, Protocol):
         list.
         """
 
+    def is_long_lease(self, lease: int) -> bool:
+        """Return whether this lease exists and its time goes on across elections."""
+
+    @property
+    def newest_long_lease(self) -> int:
+        """Return an id that no long lease exceeds, or 0 if there is no long lease."""
+
     def is_renewable(self, lease: int) -> bool:
         """Return whether this lease exists and may be renewed."""
 

@@ -34,6 +34,8 @@ PREPARED = ".new-cluster"
 # These belong to the board, not to the replica: see `daemon/listeners.py`.
 LIMITED_KEYS = "limited-keys"
 KNOWN_ADDRESSES = "known-addresses"
+# This belongs to the disk: see `system/damage_record.py`.
+DAMAGE_RECORD = "disk-damage"
 
 
 class DataDirectory:
@@ -48,8 +50,9 @@ class DataDirectory:
         self.lock_path = f"{path}/lock"
         self.identity_path = f"{path}/identity{suffix}"
         self.new_identity_path = f"{path}/identity{suffix}.new"
+        self.ages_path = f"{path}/lease-ages"
         self.identity_backup_path = f"{path}/before-repair-identity"
-        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES)
+        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES, DAMAGE_RECORD)
         self._staying = (self.lock_path, *(f"{path}/{name}" for name in staying))
         self._disk = disk
 
@@ -142,6 +145,8 @@ class DataDirectory:
             self.identity_path,
             self.new_identity_path,
             self.identity_backup_path,
+            self.ages_path,
+            f"{self.ages_path}.new",
             self.log_path,
             self.snapshots_path,
             self.unfinished_set_aside(),
@@ -298,15 +303,21 @@ class IdentityFile:
 
 def write_identity(disk: Disk, directory: DataDirectory, content: IdentityFile) -> None:
     """Replace the file `identity` by one with this content, and make it durable."""
-    if disk.exists(directory.new_identity_path):
-        disk.remove(directory.new_identity_path)
-    file = disk.create(directory.new_identity_path)
+    replace_file(disk, directory, directory.identity_path, pack_identity(content))
+
+
+def replace_file(disk: Disk, directory: DataDirectory, path: str, data: bytes) -> None:
+    """Replace a file at the top of the directory atomically, and make it durable."""
+    new_path = f"{path}.new"
+    if disk.exists(new_path):
+        disk.remove(new_path)
+    file = disk.create(new_path)
     try:
-        file.write_at(0, pack_identity(content))
+        file.write_at(0, data)
         file.sync()
     finally:
         file.close()
-    disk.rename(directory.new_identity_path, directory.identity_path)
+    disk.rename(new_path, path)
     disk.sync_directory(directory.path)
 
 

@@ -11,6 +11,7 @@ from functools import partial
 from raftpi.errors import NoSpace, StorageFailure
 from raftpi.raft.log import LogEntry, SnapshotMeta
 from raftpi.raft.ready import Batch, HardState
+from raftpi.storage.ages_file import StoredAges, read_ages, write_ages
 from raftpi.storage.damage import RecoveryNote
 from raftpi.storage.directory import (
     DataDirectory,
@@ -290,6 +291,14 @@ class NodeStorage:
     def snapshots(self) -> list[SnapshotMeta]:
         """Return the snapshots that the log has recorded, newest first: at most two."""
         return list(reversed(self._snapshots.kept))
+
+    def lease_ages(self) -> StoredAges | None:
+        """Return the ages that this replica has stored last, or None if they cannot be read."""
+        return read_ages(self._disk, self._directory, self._identity)
+
+    def store_lease_ages(self, ages: StoredAges) -> None:
+        """Store the ages of long leases, unless the disk is full. Raises StorageFailure."""
+        write_ages(self._disk, self._directory, self._identity, ages)
 
     def close(self) -> None:
         """Release the directory. Everything that was appended is durable already."""

@@ -67,7 +67,7 @@ class CoordinationChecks:
             self._renewed_us[entry.index] = self._now_us()
 
     def leader_elected(self) -> None:
-        """Note that a leader was elected, who counts the time of all leases anew."""
+        """Note that a leader was elected, who may count the time of all leases anew."""
         self._elected_us = self._now_us()
 
     def cluster_replaced(self, reference: ReferenceState) -> None:
@@ -233,7 +233,7 @@ class CoordinationChecks:
     def _check_lateness(self, lease: int, now_us: int, ttl_ms: int) -> None:
         """Check that a lease has expired in time, unless there was a fault in its last lifetime.
 
-        A new leader counts the time to live anew.
+        A new leader may count the time to live anew.
         """
         longest_us = ttl_ms * 1_000 * MILLION // (MILLION - self._drift_ppm)
         since_us = max(self._renewed_us[lease], self._elected_us)

@@ -163,6 +163,7 @@ def make_node(
         feature_level=context.feature_level,
         sends_probes=context.sends_probes,
         turn_cost=context.turn_cost,
+        lease_ages=store.lease_ages(),
     )
 
 

@@ -17,6 +17,7 @@ from raftpi.kv.leases import LeaseTable
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.client_requests import ClientRequests
 from raftpi.node.feature_level import FeatureLevels
+from raftpi.node.lease_ages import LeaseAges
 from raftpi.node.leases import LeaseTimers
 from raftpi.node.node import Node
 from raftpi.node.overload import ReadQueue
@@ -83,6 +84,62 @@ mistake(
     LeaseTimers.leadership_gained,
     "self._ending = set()",
     "pass",
+)
+mistake(
+    "renewal_without_notice",
+    "the renewal of a long lease is known only to its leader",
+    LeaseTimers.count_renewals,
+    "not self._ages.has_notice(lease)",
+    "False",
+)
+mistake(
+    "earlier_leader_trusted",
+    "ages outlast the term of a leader that logs no renewals",
+    LeaseAges.applied,
+    " or not self._is_announced",
+    "",
+)
+mistake(
+    "missed_notices_ignored",
+    "ages outlast a term of which a snapshot has hidden a part",
+    LeaseAges.applied,
+    "self._has_gap or ",
+    "",
+)
+mistake(
+    "ages_outlive_install",
+    "ages outlast a snapshot from the leader",
+    Node._install,
+    "self._ages.skip_to(snapshot.index, snapshot.term)",
+    "pass",
+)
+mistake(
+    "stale_ages_used",
+    "stored ages are used although entries after them are gone",
+    LeaseAges.__init__,
+    " and log.term_at(stored.last_index) == stored.term",
+    "",
+)
+mistake(
+    "ages_used_before_replay",
+    "a leader uses ages before it has applied all renewal notices",
+    LeaseTimers._end_us,
+    "self._ages.term == self._term and ",
+    "",
+)
+mistake(
+    "ages_for_all_leases",
+    "the time of every lease goes on across elections",
+    LeaseTimers._end_us,
+    " and self._is_long(lease)",
+    "",
+)
+mistake(
+    "renewals_not_stored",
+    "a restart forgets which long leases were renewed",
+    LeaseAges.take_job,
+    "self._renewal_terms.copy()",
+    "{}",
 )
 
 # --- the history --------------------------------------------------------------------------------

@@ -82,7 +82,7 @@ class FakeMachine:
     lease_count = 0
     lock_count = 0
     longest_ttl_ms = 0
-    all_locks_lease = 0
+    all_locks_lease = newest_long_lease = 0
 
     def apply_extended(self, index: int, term: int, command: bytes) -> bytes:
         return b""
@@ -92,6 +92,9 @@ class FakeMachine:
 
     def take_lease_changes(self) -> tuple[list[tuple[int, int]], list[int]]:
         return [], []
+
+    def is_long_lease(self, lease: int) -> bool:
+        return False
 
     def is_renewable(self, lease: int) -> bool:
         return False
