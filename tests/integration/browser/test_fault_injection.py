@@ -51,7 +51,8 @@ def test_the_hint_says_how_to_switch_fault_injection_on(open_dashboard: OpenDash
         get: () => cluster && { ...cluster, chaos: false }, set: (next) => { cluster = next; },
       });
     }""")
-    expect(page.get_by_role("button", name="Inject fault")).to_be_disabled()
+    page.get_by_text("Fault injection is switched off").click()
+    expect(page.get_by_role("button", name="Inject fault")).to_have_count(0)
     expect(page.get_by_text("raftpi cluster start --chaos --dir drills")).to_be_visible()
     expect(page.get_by_text("cluster clean")).to_have_count(0)
 
@@ -122,6 +123,7 @@ def test_a_minority_rejects_writes_and_catches_up_later(
     expect(dashboard.drill).to_contain_text(f"pi{leader} rejects writes")
     expect(dashboard.node(leader)).to_contain_text("cut off")
     dashboard.expect_log(leader, up_to_date=False)
+    expect(dashboard.page.locator("raft-health")).to_contain_text(f"pi{leader} does not hear")
     for scheme in ("light", "dark"):
         dashboard.page.emulate_media(color_scheme=scheme)
         take_screenshot(dashboard, scheme, once=SOME_READINGS)
