@@ -262,6 +262,7 @@ class LeaseTimers:
         from_us = self._counted_from_us.get(lease, self._began_us)
         # Before an entry of its own term is applied, a leader may not know all renewal notices.
         if self._ages.term == self._term and self._is_long(lease):
+            self._budget.spend(1)
             from_us = min(from_us, self._ages.counted_from_us(lease))
         return from_us + self._ttls_us[lease]
 
