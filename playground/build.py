@@ -116,7 +116,11 @@ def download() -> tuple[Path, Path]:
         archive.unlink()
         raise SystemExit(f"The checksum of {PYODIDE} is wrong.")
     with tarfile.open(archive) as tar:
-        tar.extractall(DOWNLOADS, filter="data")
+        # `extractall` has no filter for unsafe paths in Python 3.11.2. The archive is one folder.
+        pyodide.mkdir(exist_ok=True)
+        for member in tar:
+            if member.isfile() and (content := tar.extractfile(member)):
+                (pyodide / Path(member.name).name).write_bytes(content.read())
     pip = (sys.executable, "-m", "pip", "-q", "--disable-pip-version-check", "download")
     packages = SOURCES / "packages.txt"
     stamp = wheels / packages.name
