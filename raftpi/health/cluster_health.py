@@ -129,7 +129,7 @@ def _members(
     """Return the members that are out of contact with the leader, or with the one who asks."""
     online = {status.id: status for status in statuses}
     risk = _risk(leader) if leader else ""
-    problems = []
+    problems: list[Problem] = []
     for node_id, name in sorted(members.items()):
         status = online.get(node_id)
         if leader and name in leader.silent:

@@ -36,6 +36,7 @@ def show_killed_leader(browser: Browser, url: str) -> Visitor:
     expect_healthy(page)
     page.get_by_role("button", name="Kill the leader", exact=True).click()
     expect(page.get_by_role("region", name="Try it")).to_contain_text("will be back in a moment")
+    expect(page.locator("raft-health")).to_contain_text("needs attention")
     return visitor
 
 

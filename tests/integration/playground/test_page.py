@@ -84,6 +84,7 @@ def test_what_was_confirmed_survives_the_leader_and_a_reload(visit: Visit) -> No
     visitor = visit()
     page = visitor.page
     expect_healthy(page)
+    expect(page.locator("raft-health")).to_contain_text("The cluster is healthy")
     before = [f"before/{number}" for number in range(100)]
     assert visitor.run(SET_MANY, before) == before
     leader = expect_leader(page)
