@@ -78,6 +78,9 @@ raftpi:
     # A copy of all keys on every board, each day. Seven copies stay.
     # raftpi_backup: /var/lib/raftpi-backup
 
+    # A message when the cluster has a problem: see docs/MONITORING.md.
+    # raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC
+
     # Users on the boards who may run `raftpi` without their own key. Their accounts must exist.
     raftpi_people: ["{{ ansible_user }}"]
 

@@ -33,6 +33,8 @@ raftpi:
     raftpi_web_tokens: {tokens}
     # A copy of all keys on each board, every night.
     raftpi_backup: /var/lib/raftpi-backup
+    # A message when the cluster has a problem: see docs/MONITORING.md.
+    # raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC
     # Other computers that may use the cluster, with their public keys.
     raftpi_clients:
       - {{name: {client}, role: admin, public: !unsafe "{public_key}"}}

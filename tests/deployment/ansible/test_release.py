@@ -61,7 +61,7 @@ def test_a_missing_wheel_is_an_error(tmp_path: Path) -> None:
 def test_a_wheel_states_its_features(wheel: Path) -> None:
     with zipfile.ZipFile(wheel, "a") as archive:
         archive.write(ROOT / release.FEATURES_FILE, release.FEATURES_FILE)
-    features = ["rights", "strip", "restore-lost"]
+    features = ["rights", "strip", "restore-lost", "notify"]
     assert release.wheel_features(wheel) == {"level": FEATURE_LEVEL, "features": features}
 
 
@@ -124,3 +124,12 @@ def test_an_incomplete_wheel_creates_no_release(wheel: Path, tmp_path: Path) -> 
     wheel.write_bytes(wheel.read_bytes()[:100])
     assert unpack(wheel, tmp_path / "1.2-abc").returncode != 0
     assert not (tmp_path / "1.2-abc").exists()
+
+
+def test_a_release_is_ready_only_if_every_module_is_compiled(wheel: Path, tmp_path: Path) -> None:
+    is_ready, target = load("files/survey.py").is_ready, tmp_path / "1.2-abc"
+    assert not is_ready(target)
+    unpack(wheel, target)
+    assert is_ready(target)
+    next(target.glob("raftpi/raft/__pycache__/*.pyc")).unlink()
+    assert not is_ready(target)

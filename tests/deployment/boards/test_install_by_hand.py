@@ -96,6 +96,15 @@ def add_and_remove_a_strip(board: Board) -> None:
     as_anna(board, f"sudo userdel raftpi-strip\nsudo rm {' '.join(files)}")
 
 
+def send_notifications(board: Board) -> None:
+    (steps,) = blocks("docs/MONITORING.md", "sh", "notify.toml")
+    as_anna(board, steps.splitlines()[0])
+    board.path("/etc/raftpi/notify.toml").write_text('command = "(id -un; cat) > /tmp/message"')
+    as_anna(board, "sudo raftpi notify --test; sudo systemctl start raftpi-notify")
+    assert board.run("cat", "/tmp/message").startswith("raftpi\nTest")
+    assert board.run("journalctl", "--quiet", "--unit", "raftpi-notify.service") == ""
+
+
 def test_install_use_and_uninstall(board: Board) -> None:
     install(board)
     units = {path.name for path in board.path("/etc/systemd/system").iterdir()}
@@ -107,8 +116,10 @@ def test_install_use_and_uninstall(board: Board) -> None:
         "raftpi-strip.service",
         "raftpi-backup.service",
         "raftpi-backup.timer",
+        "raftpi-notify.service",
+        "raftpi-notify.timer",
     }
-    for unit in ("raftpi", "raftpi-led", "raftpi-backup.timer"):
+    for unit in ("raftpi", "raftpi-led", "raftpi-backup.timer", "raftpi-notify.timer"):
         assert board.run("systemctl", "is-active", unit).strip() == "active"
     assert (
         as_anna(board, "raftpi put a 72.5 --timeout 30 >/dev/null; raftpi get a").strip() == "72.5"
@@ -117,6 +128,7 @@ def test_install_use_and_uninstall(board: Board) -> None:
     assert as_anna(board, f'python3 -c "{program}"').strip() == "72.5"
     as_anna(board, "sudo systemctl start raftpi-backup")
     assert len(list(board.path("/var/lib/raftpi-backup").glob("*.gz"))) == 1
+    send_notifications(board)
     found = findings(board)
     assert [each for each in found.values() if each["verdict"] == "problem"] == []
 

@@ -49,6 +49,7 @@ def wheel_features(wheel):
     - rights: keys and tokens with rights, and origins
     - strip: the service for an LED strip
     - restore-lost: `raftpi restore` and `raftpi recover` accept any other board after --lost
+    - notify: the command of raftpi-notify.timer
     """
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()

@@ -32,6 +32,17 @@
   loop: "{{ raftpi_key_files }}"
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
 
+- name: Start the regular check
+  ansible.builtin.import_tasks: start_notify_timer.yml
+  when: raftpi_release_can_notify
+
+- name: Stop the regular check, which this release does not have
+  ansible.builtin.systemd_service:
+    name: raftpi-notify.timer
+    enabled: false
+    state: stopped
+  when: not raftpi_release_can_notify and 'raftpi-notify.timer' in raftpi_survey.files
+
 - name: Start the strip
   ansible.builtin.include_tasks: start_strip.yml
   when: raftpi_has_strip

@@ -32,6 +32,9 @@
 - name: Configure the board
   ansible.builtin.import_tasks: configure_system.yml
 
+- name: Configure notifications
+  ansible.builtin.import_tasks: configure_notifications.yml
+
 - name: Take rights away, and copy the tokens
   ansible.builtin.import_tasks: install_rights.yml
 
