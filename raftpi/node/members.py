@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from raftpi.coordination import FIRST_LEVEL
-from raftpi.formats.fixed_texts import NOT_ANNOUNCED
+from raftpi.formats.fixed_texts import ALREADY_MEMBER, NOT_ANNOUNCED
 from raftpi.node import events
 from raftpi.node.events import NodeEvent
 from raftpi.node.interfaces import PeerMessage
@@ -304,7 +304,7 @@ class JoiningNodes:
         if change.verb == "replace" and present is None:
             return (), f"node {node_id} is not a member: use `raftpi member add`"
         if change.verb != "replace" and present is not None:
-            return (), f"{present.name} is a member already: use `raftpi member replace`"
+            return (), f"{present.name} {ALREADY_MEMBER}: use `raftpi member replace`"
         hello = self._fresh.get(node_id)
         if hello is None or configuration.member(hello.sender) is not None:
             return (), (

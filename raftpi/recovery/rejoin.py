@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.errors import Refused, Unavailable
-from raftpi.formats.fixed_texts import NOT_ANNOUNCED
+from raftpi.formats.fixed_texts import ALREADY_MEMBER, NOT_ANNOUNCED
 from raftpi.fsck.repair import DirectoryState
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.several_clusters import clusters_in
@@ -21,7 +21,14 @@ from raftpi.status import NodeStatus
 
 # In a leader's refusal if it may accept the same change a moment later. 0.1.0 with feature level 1
 # says `LISTED_TWICE` until the node with its new directory has introduced itself.
-TEMPORARY_REFUSALS = (NOT_ANNOUNCED, ANOTHER_CHANGE, NOT_COMMITTED, HANDED_OVER, LISTED_TWICE)
+TEMPORARY_REFUSALS = (
+    NOT_ANNOUNCED,
+    ANOTHER_CHANGE,
+    NOT_COMMITTED,
+    HANDED_OVER,
+    LISTED_TWICE,
+    ALREADY_MEMBER,
+)
 
 
 # --- setting the directory aside ------------------------------------------------------------
@@ -208,5 +215,5 @@ def next_step(target: Target, statuses: Sequence[NodeStatus], *, is_started: boo
 
 
 def is_temporary(refusal: str) -> bool:
-    """Return whether a leader may accept the same change of members a moment later."""
+    """Return whether `next_step` may lead on a moment after a leader has refused a change."""
     return any(text in refusal for text in TEMPORARY_REFUSALS)

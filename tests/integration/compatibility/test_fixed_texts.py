@@ -25,6 +25,7 @@ def test_the_texts_are_those_of_the_releases():
         "NOT_UNDERSTOOD": ("unknown command code", "malformed command"),
         "UNKNOWN_QUERY": "unknown query code",
         "BLOCKED_BOTH_WAYS": "cut off from",
+        "ALREADY_MEMBER": "is a member already",
         "BLOCKED_IN": "hears nothing of",
         "BLOCKED_OUT": "says nothing to",
     }
@@ -32,6 +33,7 @@ def test_the_texts_are_those_of_the_releases():
 
 def test_rejoin_tries_again_after_the_refusals_of_the_releases():
     assert set(TEMPORARY_REFUSALS) == {
+        "is a member already",
         "was heard of",
         "another change",
         "has not committed",
