@@ -8,7 +8,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import copy_context
-from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 from weakref import WeakSet
 
@@ -50,6 +49,30 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
+class _ReentrantEvent:
+    """An event for one waiting thread.
+
+    `threading.Event.set` holds a lock, for which the same call in a signal handler waits for ever.
+    """
+
+    def __init__(self) -> None:
+        self._is_set = False
+        self._waiter = threading.Lock()
+
+    def is_set(self) -> bool:
+        return self._is_set
+
+    def set(self) -> None:
+        self._is_set = True
+        with suppress(RuntimeError):  # nobody waits
+            self._waiter.release()
+
+    def wait(self, timeout_s: float) -> bool:
+        self._waiter = threading.Lock()  # a new one, because gevent may have patched meanwhile
+        self._waiter.acquire()
+        return self._is_set or self._waiter.acquire(timeout=timeout_s)
+
+
 class ConnectionPool:
     """Runs the calls of a client, and of its leases, locks and watches.
 
@@ -81,7 +104,7 @@ class ConnectionPool:
         self._lease_thread: threading.Thread | None = None
         # An event instead of a function of this pool: the connections must not refer to it, so
         # that Python deletes it at once with a forgotten client.
-        self._closing = threading.Event()
+        self._closing = _ReentrantEvent()
         # `with` on the condition runs Python code, where KeyboardInterrupt would leave it locked.
         self._mutex = threading.RLock()
         self._changed = threading.Condition(self._mutex)
@@ -206,13 +229,11 @@ class ConnectionPool:
                 turns.leave(turn)
 
     def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> None:
-        # Not an Event, whose `set` must not be interrupted by a signal handler that does the same.
-        began_us, closing, waiter = clock.now_us(), self._closing, threading.Lock()
-        waiter.acquire()
-        turn.wake, limit_s = partial(_release, waiter), waiting_s(timeout_us)
+        began_us, closing, is_due = clock.now_us(), self._closing, _ReentrantEvent()
+        turn.wake, limit_s = is_due.set, waiting_s(timeout_us)
         step_s = limit_s / CHECK_COUNT if turns is self._updates else limit_s
         while not turn.is_due and (left_s := limit_s - turn.waited_us / 1_000_000) > 0:
-            if not waiter.acquire(timeout=min(left_s, step_s)):
+            if not is_due.wait(min(left_s, step_s)):
                 with self._mutex:
                     turns.pass_stalled(turn.name, began_us + turn.waited_us)
             turn.waited_us = clock.now_us() - began_us
@@ -258,7 +279,7 @@ class ConnectionPool:
         finally:
             self._take_back(multiplexer.connection, is_usable=False)
 
-    def _close_idle(self, closing: threading.Event) -> None:
+    def _close_idle(self, closing: _ReentrantEvent) -> None:
         """Close idle connections when their time is over, until only one is left."""
         left_us = 0
         while not closing.wait(left_us / 1_000_000):
@@ -393,11 +414,6 @@ class ConnectionPool:
                 on_lost(loss)
 
         return report
-
-
-def _release(waiter: threading.Lock) -> None:
-    with suppress(RuntimeError):  # it was woken before
-        waiter.release()
 
 
 def _start_thread(function: Callable[[T], None], argument: T) -> int:

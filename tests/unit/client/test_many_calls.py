@@ -4,6 +4,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from itertools import count
 
 import pytest
 
@@ -233,7 +234,7 @@ def test_a_long_call_forgets_its_old_requests(monkeypatch):
 
 def test_a_signal_handler_may_close_the_client_while_a_turn_is_passed_on(own, threads):
     def handler(frame, event, _):
-        if event == "call" and frame.f_code.co_name in ("notify_all", "_release"):
+        if event == "call" and frame.f_code.co_name in ("notify_all", "set"):
             own.close()
 
     def function(entry):
@@ -248,3 +249,37 @@ def test_a_signal_handler_may_close_the_client_while_a_turn_is_passed_on(own, th
     finally:
         sys.setprofile(None)
     assert "closed" in str(later[0].exception(30))
+
+
+def test_a_signal_handler_may_close_the_client_anywhere_in_close(cluster):
+    def is_interrupted_at(position):
+        client, positions = Client(cluster.endpoints), count()
+        sys.setprofile(lambda *_: next(positions) == position and client.close())
+        client.close()
+        sys.setprofile(None)
+        return next(positions) > position
+
+    ends = []
+    thread = threading.Thread(target=lambda: ends.append(all(map(is_interrupted_at, count()))))
+    thread.daemon = True
+    thread.start()
+    wait_until(lambda: ends)
+
+
+def test_a_program_ends_although_its_lease_thread_was_stopped_with_a_mutex(cluster):
+    program = """
+import os, queue, sys, time
+from raftpi.client import Client
+client = Client(sys.argv[1:], 30)
+lock = client.lock("heater", 60)
+lock.acquire()
+# With other globals, because a stopped thread would keep these, and so the client.
+reads = queue.SimpleQueue()
+os.read = eval("lambda *_: (put(1), sleep(600))", {"put": reads.put, "sleep": time.sleep})
+wakeup = client._pool._lease_thread._args[0]._wakeup
+wakeup._is_set = True
+os.write(wakeup._signal_fd, b"0")
+reads.get()
+"""
+    command = [sys.executable, "-W", "always", "-c", program, *cluster.endpoints]
+    assert b"unclosed client" in subprocess.run(command, capture_output=True, timeout=30).stderr
