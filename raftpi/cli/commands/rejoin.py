@@ -177,6 +177,7 @@ def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_sta
             note(step.note)
         elif progress.is_committed(leader_with_quorum(statuses)):
             return step.replica_id
+        refused = ""
         has_begun |= step.is_receiving or step.replica_id != 0
         try:
             if step.verb:
@@ -185,6 +186,7 @@ def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_sta
         except Refused as refusal:
             if not is_temporary(str(refusal)):
                 raise
+            refused = f": {refusal}"
         except (Timeout, Unavailable) as error:
             # If the change has started, the next statuses show it.
             note(str(error))
@@ -197,5 +199,6 @@ def _wait_for_vote(target: Target, client: "Client", deadline_us: int, *, is_sta
             "see `raftpi member list`, or run this command again to wait"
         )
     raise Unavailable(
-        f"{target.name} was not added yet ({last_note}); run this command again to continue"
+        f"{target.name} was not added yet ({last_note}{refused}); run this command again to "
+        "continue"
     )

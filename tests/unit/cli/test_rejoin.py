@@ -219,6 +219,29 @@ def test_a_permanent_refusal_ends_the_command(cluster: Cluster, run: Run, tmp_pa
     assert "member add" in err
 
 
+def test_it_goes_on_if_the_leader_has_added_the_node_since_its_status(
+    cluster, run, tmp_path, monkeypatch
+):
+    def add_and_refuse(verb, node):
+        Cluster.change_members(cluster, verb, node)
+        raise Refused("pi1 is a member already: use `raftpi member replace`")
+
+    cluster.begin([leading(peer(3)), status(3)])
+    came_back(cluster)
+    monkeypatch.setattr(cluster, "change_members", add_and_refuse)
+    code, _, err = run("rejoin", "--config", str(config(tmp_path)))
+    assert (code, cluster.asked) == (0, [("add", 1)]), err
+
+
+def test_a_temporary_refusal_that_lasts_is_named_at_the_timeout(cluster, run, tmp_path):
+    cluster.begin([leading(peer(3)), status(3)])
+    came_back(cluster)
+    cluster.refusals = ["pi1 is a member already"] * 1000
+    code, _, err = run("rejoin", "--timeout", "0.05", "--config", str(config(tmp_path)))
+    assert code == 4
+    assert "pi1 is a member already" in err
+
+
 def test_without_start_it_waits_for_the_daemon_and_names_the_command(
     cluster: Cluster, run: Run, tmp_path: Path
 ) -> None:
