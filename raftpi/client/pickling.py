@@ -21,6 +21,6 @@ class NotPicklable:
     def __reduce__(self) -> NoReturn:
         name = type(self).__name__
         raise TypeError(
-            f"cannot pickle or copy this {name}, because it belongs to one client: pass the client "
-            f"to the other process, and make a new {name} there"
+            f"cannot pickle or deep-copy this {name}, because it belongs to one client: pass the "
+            f"client to the other process, and make a new {name} there"
         )
