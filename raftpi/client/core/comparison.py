@@ -31,22 +31,22 @@ WAIT_US = 20_000
 def compare(caller: Caller, timeout_us: int) -> Steps[Comparison]:
     """Compare all members that can be read. `timeout_us` limits the time for each answer."""
     survey = yield from cluster_calls.survey(caller, timeout_us)
-    cluster_id = main_cluster_id(one for one in survey if isinstance(one, NodeStatus))
+    answers = [one for one in survey if isinstance(one, NodeStatus)]
+    cluster_id = main_cluster_id(answers)
+    with_data = [one for one in answers if one.cluster_id == cluster_id and one.applied_index]
+    newest = max(with_data, key=lambda one: one.applied_index, default=None)
     pages = _Pages(caller)
-    statuses = []
-    for one in survey:
+    for one in _members(survey, newest) if newest else survey:
         if isinstance(one, Offline):
             pages.failures[one.name or one.endpoint] = one.reason or "it does not answer"
-        elif one.cluster_id != cluster_id or not one.applied_index:
+        elif one not in with_data:
             pages.failures[one.name] = "it has no data of this cluster"
         elif one.known_level < COORDINATION_LEVEL:
             pages.failures[one.name] = "its release cannot send its keys"
         else:
-            statuses.append(one)
-    if not statuses:
+            pages.copies.append(_Copy(caller, one, timeout_us))
+    if newest is None:
         return Comparison(failure=pages.failure())
-    newest = max(statuses, key=lambda one: one.applied_index)
-    pages.copies = [_Copy(caller, one, timeout_us) for one in statuses]
     yield from pages.read_all(newest.applied_index)
     # After a restore or a rejoin meanwhile, the same address has sent pages of other data.
     present = {one.replica_id for one in (yield from cluster_calls.status(caller, timeout_us))}
@@ -65,6 +65,18 @@ def compare(caller: Caller, timeout_us: int) -> Steps[Comparison]:
         first_key=pages.first_key if differing else b"",
         failure=pages.failure(),
     )
+
+
+def _members(survey: list[NodeStatus | Offline], newest: NodeStatus) -> list[NodeStatus | Offline]:
+    """Return the members that `newest` knows. A survey follows the configuration files instead."""
+    members: dict[int, NodeStatus | Offline] = {
+        peer.id: Offline(id=peer.id, name=peer.name, endpoint="", reason="its address is not known")
+        for peer in newest.peers
+    }
+    if newest.standing != "none":
+        members[newest.id] = newest
+    members |= {one.id: one for one in survey if one.id in members}
+    return [members[node_id] for node_id in sorted(members)]
 
 
 class _Copy:
