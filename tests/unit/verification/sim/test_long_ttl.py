@@ -242,6 +242,22 @@ def test_a_leader_uses_no_age_before_it_has_applied_all_notices():
     run.expect_end(11)
 
 
+def test_a_full_disk_keeps_the_stored_ages():
+    run = Run()
+    lease, full = run.put(70), run.follower()
+    run.wait(5)
+    run.compact()
+    run.wait(0.1)
+    node, disk = run.cluster.node(full), run.cluster.boards[full].device.disk
+    disk.capacity_bytes = 0
+    run.wait(60)
+    assert disk.exists(f"{FILE}.new") and run.cluster.node(full) is node
+    disk.capacity_bytes = None
+    run.restart(full)
+    run.lead(full)
+    assert 60 < run.left(lease) < 65
+
+
 def test_an_idle_node_writes_hourly_and_only_while_a_long_key_exists():
     run = Run()
     disk = run.cluster.boards[1].device.disk
