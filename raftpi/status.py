@@ -209,7 +209,7 @@ class ReportStatus:
     """What the timer that checks the cluster has reported on this board.
 
     - `written_us_ago`: the age of the report, or for how long the first one has been missing. -1 if
-      this board has no timer
+      this board has neither the timer nor a destination
     - `compared_us_ago`: the age of the last complete comparison of the replicas, or -1
     - `differing`: the ids of the replicas that differed then, in hexadecimal digits
     - `has_majority`: false if no majority had equal data; then `differing` has all compared ones

@@ -2,31 +2,27 @@
 
 import json
 import os
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from pathlib import Path
+from typing import NamedTuple
 
 from raftpi.config.file import Config
+from raftpi.status import ReportStatus
 from raftpi.system.durable_file import replace_file
 
 SERVICE_RUNTIME = Path("/run/raftpi")
 ENABLED_TIMER = Path("/etc/systemd/system/timers.target.wants/raftpi-notify.timer")
+FAILURE_CHARS = 300
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Report:
-    """See `raftpi.status.ReportStatus`. Every client may read the texts: put no secret into them.
+class Report(NamedTuple):
+    """The daemon adds the ages to `status`. Every client may read it: put no secret into it.
 
     `compared_s` is in whole seconds of the wall clock, or 0 if nothing was compared yet.
     """
 
+    status: ReportStatus = ReportStatus()
     compared_s: int = 0
-    differing: tuple[int, ...] = ()
-    has_majority: bool = True
-    check_failure: str = ""
-    delivery_failure: str = ""
-    can_send: bool = False
-    message_number: int = 0
-    message_digest: str = ""
 
 
 def report_path(config: Config) -> Path:
@@ -34,37 +30,53 @@ def report_path(config: Config) -> Path:
     return Path(f"{config.node.runtime}-notify") / "report.json"
 
 
-def is_timer_enabled(config: Config) -> bool:
-    """Return whether systemd should run the timer for this node, so that a report is expected."""
-    return config.node.runtime == SERVICE_RUNTIME and os.path.lexists(ENABLED_TIMER)
+def settings_path(config_path: str) -> Path:
+    """Return the file with the destinations of notifications."""
+    return Path(config_path).parent / "notify.toml"
+
+
+def is_report_expected(config: Config, config_path: str) -> bool:
+    """Return whether the owner relies on regular checks: there is a timer or a destination."""
+    has_timer = config.node.runtime == SERVICE_RUNTIME and os.path.lexists(ENABLED_TIMER)
+    return has_timer or os.path.lexists(settings_path(config_path))
 
 
 def read_report(path: Path) -> Report | None:
     """Return the report, or None if there is none. An unusable file counts as a failed check."""
     try:
-        values = asdict(Report()) | json.loads(path.read_bytes())
-        return Report(
-            compared_s=_number(values["compared_s"]),
-            differing=tuple(map(_number, values["differing"])),
+        values = _document(Report()) | json.loads(path.read_bytes())
+        status = ReportStatus(
+            differing=tuple(map(shortened, values["differing"])),
             has_majority=bool(values["has_majority"]),
-            check_failure=str(values["check_failure"]),
-            delivery_failure=str(values["delivery_failure"]),
+            check_failure=shortened(values["check_failure"]),
+            delivery_failure=shortened(values["delivery_failure"]),
             can_send=bool(values["can_send"]),
             message_number=_number(values["message_number"]),
-            message_digest=str(values["message_digest"]),
+            message_digest=shortened(values["message_digest"]),
         )
+        return Report(status, _number(values["compared_s"]))
     except FileNotFoundError:
         return None
     except OSError as error:
-        return Report(check_failure=f"cannot read {path}: {error.strerror}")
+        failure = f"cannot read {path}: {error.strerror}"
     except (ValueError, TypeError, RecursionError):
-        return Report(check_failure=f"{path} is damaged")
+        failure = f"{path} is damaged"
+    return Report(ReportStatus(check_failure=shortened(failure)))
 
 
 def write_report(path: Path, report: Report) -> None:
     """Store the report. Its date tells the daemon that the timer still runs. Raises OSError."""
     path.parent.mkdir(exist_ok=True)
-    replace_file(path, json.dumps(asdict(report)).encode(), mode=0o644)
+    replace_file(path, json.dumps(_document(report)).encode(), mode=0o644)
+
+
+def shortened(text: object) -> str:
+    """Return the beginning of a text, in characters that a status can encode."""
+    return str(text)[:FAILURE_CHARS].encode(errors="replace").decode()
+
+
+def _document(report: Report) -> dict[str, object]:
+    return asdict(report.status) | {"compared_s": report.compared_s}
 
 
 def _number(value: object) -> int:

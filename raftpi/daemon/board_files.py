@@ -10,7 +10,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from raftpi.config.file import Config, load_config
-from raftpi.config.report_file import Report, is_timer_enabled, read_report, report_path
+from raftpi.config.report_file import (
+    Report,
+    is_report_expected,
+    read_report,
+    report_path,
+    shortened,
+)
 from raftpi.errors import ConfigurationError
 from raftpi.status import ReportStatus, ScrubStatus
 from raftpi.system import clock
@@ -19,7 +25,6 @@ from raftpi.system.file_changes import FileChanges
 
 LOOK_S = 10.0
 CLOSE_S = 2.0
-FAILURE_CHARS = 300
 
 
 class BoardFiles:
@@ -33,9 +38,9 @@ class BoardFiles:
         self._certificate_changes: FileChanges | None = None
         self._expiry_s: float | None = None
         self.certificate_failure = ""
-        # The report, and when it was written by `system.clock`; the date of its file.
-        self._report: tuple[Report, int] | None = None
-        self._written_s: float | None = None
+        # The report, and when it was written by `system.clock`, or None if none is expected.
+        self._report: tuple[Report, int | None] = Report(), None
+        self._written_s: float | None = None  # the date of its file
         self._scrub = ScrubStatus()
         # The record, and how much of `ScrubStatus.rot_count` has been added to it.
         self._damage = DamageRecord(), 0
@@ -76,19 +81,12 @@ class BoardFiles:
         return -1 if expiry_s is None else max(0, -_age_us(expiry_s))
 
     def report(self, now_us: int) -> ReportStatus:
-        if (found := self._report) is None:
-            return ReportStatus()
-        report, written_us = found
-        return ReportStatus(
-            written_us_ago=max(0, now_us - written_us),
-            compared_us_ago=max(0, _age_us(report.compared_s)) if report.compared_s > 0 else -1,
-            differing=tuple(f"{one:016x}" for one in report.differing),
-            has_majority=report.has_majority,
-            check_failure=_shortened(report.check_failure),
-            delivery_failure=_shortened(report.delivery_failure),
-            can_send=report.can_send,
-            message_number=report.message_number,
-            message_digest=_shortened(report.message_digest),
+        report, written_us = self._report
+        return replace(
+            report.status,
+            written_us_ago=-1 if written_us is None else max(0, now_us - written_us),
+            # After the clock was set back, a date in the future must not count as new.
+            compared_us_ago=abs(_age_us(report.compared_s)) if report.compared_s else -1,
         )
 
     def look(self) -> None:
@@ -110,7 +108,7 @@ class BoardFiles:
         try:
             record = read_damage(data)
         except OSError as error:
-            record = DamageRecord(max(1, record.place_count), _shortened(str(error)))
+            record = DamageRecord(max(1, record.place_count), shortened(error))
         if new_count := scrub.rot_count - added_count:
             record = DamageRecord(record.place_count + new_count, scrub.last_rot)
             try:
@@ -125,16 +123,13 @@ class BoardFiles:
             written_s = path.stat().st_mtime
         except OSError:
             written_s = None
-        report = read_report(path)
-        if report is None and not is_timer_enabled(self._config):
-            self._report = None
-            return
-        # The date counts only once, so that a later step of the wall clock changes no age.
-        if self._report is not None and written_s == self._written_s:
-            _, written_us = self._report
-        else:
+        _, written_us = self._report
+        if not is_report_expected(self._config, self._config_path):
+            written_us = None
+        elif written_us is None or written_s != self._written_s:
+            # The date counts only once, so that a later step of the wall clock changes no age.
             written_us = clock.now_us() - (max(0, _age_us(written_s)) if written_s else 0)
-        self._report, self._written_s = (report or Report(), written_us), written_s
+        self._report, self._written_s = (read_report(path) or Report(), written_us), written_s
 
     def _read_certificate(self) -> None:
         # Nobody reloads the daemon for [web].
@@ -163,8 +158,3 @@ class BoardFiles:
 
 def _age_us(wall_s: float) -> int:
     return int((time.time() - wall_s) * 1_000_000)  # noqa: TID251  # these are dates
-
-
-def _shortened(text: str) -> str:
-    """Return the beginning of a text, in characters that a status can encode."""
-    return text[:FAILURE_CHARS].encode(errors="replace").decode()

@@ -41,6 +41,7 @@ from raftpi.health.status_led import (
     silence_limit_us,
 )
 from raftpi.status import NodeStatus, WearSpan, WearStatus
+from raftpi.system.durations import DAY_US, HOUR_US
 
 T = TypeVar("T")
 Document = dict[str, object]
@@ -48,8 +49,6 @@ Document = dict[str, object]
 MAX_REVISION = 10**18 - 1
 # The longest time to live: a year.
 MAX_TTL_S = 31_536_000
-HOUR_US = 3_600_000_000
-DAY_US = 24 * HOUR_US
 SHORTEST_ESTIMATE_US = HOUR_US
 SPANS = ("since_start", "last_hour", "last_day")
 # How long a peer may be silent, for nodes that do not report their election timeout.

@@ -50,13 +50,15 @@ def _disk(status: NodeStatus, name: str) -> _Found:
     if status.data_in_memory:
         reason = f"the data of {name} is in memory, so confirmed writes are lost at power-off"
         yield "data_in_memory", reason, DOCTOR
-    is_measured = sync.count >= ENOUGH_SYNC_COUNT and wear.last_hour.batch_count
+    # With few writes, the slowest of the recent syncs may be weeks old.
+    is_busy = wear.last_day.batch_count >= ENOUGH_SYNC_COUNT
+    sync_us, share = (sync.p99_us, "100") if is_busy else (sync.p50_us, "two")
     if sync.pending_us > HUNG_SYNC_US:
         waited = shown_duration(sync.pending_us)
         reason = f"the disk of {name} has not finished a write for {waited}"
         yield "disk_slow", reason, "check its power supply, and replace the disk if this lasts"
-    elif is_measured and sync.p99_us > SLOW_SYNC_US:
-        reason = f"the disk of {name} takes {shown_duration(sync.p99_us)} for one write in 100"
+    elif sync.count >= ENOUGH_SYNC_COUNT and sync_us > SLOW_SYNC_US:
+        reason = f"the disk of {name} takes {shown_duration(sync_us)} for one write in {share}"
         yield "disk_slow", reason, "stop other programs that write to it, or use a faster one"
     years = wear.life_years()
     if years is not None and years < 1 and wear.last_day.over_us >= HOUR_US:

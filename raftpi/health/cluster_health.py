@@ -23,11 +23,6 @@ IS_OFFLINE = "does not answer"
 # Backups and comparisons are daily, and one of them may be missed.
 OVERDUE_US = 2 * DAY_US
 MAX_RECENT_TERM_COUNT = 3
-_HEADLINES = {
-    HEALTHY: "The cluster is healthy",
-    NEEDS_ATTENTION: "The cluster needs attention",
-    DOWN: "The cluster is down",
-}
 
 
 class ClusterHealth(NamedTuple):
@@ -49,7 +44,8 @@ class ClusterHealth(NamedTuple):
     @property
     def headline(self) -> str:
         """The state as a sentence, without a full stop."""
-        return _HEADLINES[self.state]
+        state = "needs attention" if self.state == NEEDS_ATTENTION else f"is {self.state}"
+        return f"The cluster {state}"
 
     def text(self) -> str:
         """Return the headline, and a line for each problem."""
@@ -81,7 +77,7 @@ def assess(
     if leader is not None:
         # A node that lags may still name a member that was removed.
         members = {peer.id: peer.name for peer in leader.peers}
-    members |= {one.id: one.name for one in survey if one.id}
+    members |= {one.id: one.name for one in without_removed(survey) if one.id}
     problems = [
         *_outages(statuses, leader, len(members), local_directory),
         *_members(statuses, leader, members),
@@ -94,6 +90,15 @@ def assess(
         *(Problem(one.kind, one.text, one.remedy) for one in access_problems(statuses)),
     ]
     return ClusterHealth(tuple(problems))
+
+
+def without_removed(survey: Sequence[NodeStatus | Offline]) -> list[NodeStatus | Offline]:
+    """Leave out boards that are off and no members, which a configuration file may still name."""
+    leader = leader_with_quorum(one for one in survey if isinstance(one, NodeStatus))
+    if leader is None:
+        return list(survey)
+    member_ids = {peer.id for peer in leader.peers}
+    return [one for one in survey if isinstance(one, NodeStatus) or one.id in member_ids]
 
 
 def _outages(

@@ -177,7 +177,7 @@ def _remove(directory: Path, record: ClusterRecord) -> tuple[Path, ...]:
         if home.is_symlink() or not home.is_dir():
             left += [home] if os.path.lexists(home) else []
             continue
-        for name in (DATA_NAME, RUNTIME_NAME):
+        for name in (DATA_NAME, RUNTIME_NAME, f"{DATA_NAME}-notify", f"{RUNTIME_NAME}-notify"):
             if (home / name).is_dir() and not (home / name).is_symlink():
                 shutil.rmtree(home / name)
         for name in (LOG_NAME, WEB_LOG_NAME, CONFIG_NAME):

@@ -9,13 +9,13 @@ from pathlib import Path
 from raftpi.config.file import Config
 from raftpi.config.report_file import Report, report_path, write_report
 from raftpi.errors import ConfigurationError, RaftpiError
-from raftpi.health.cluster_health import ClusterHealth, assess
+from raftpi.health.cluster_health import ClusterHealth, assess, without_removed
 from raftpi.health.problem import Problem
 from raftpi.health.replicas import Comparison
 from raftpi.notify.delivery import failures, send_heartbeat, send_message
 from raftpi.notify.settings import Settings, check_private, read_settings
 from raftpi.notify.state import load_state, save_state
-from raftpi.status import NodeStatus, Offline
+from raftpi.status import NodeStatus, Offline, ReportStatus
 from raftpi.system import clock
 
 PERIOD_S = 120
@@ -46,7 +46,7 @@ class Check:
         except ConfigurationError as error:
             self._check_failure = str(error)
 
-    def run(self, compare: Callable[[], Comparison]) -> Report:
+    def run(self, compare: Callable[[], Comparison]) -> ReportStatus:
         """Do all that is due, and return the report. Raises OSError if that cannot be written."""
         found = self._notify()
         statuses = [one for one in found if isinstance(one, NodeStatus)]
@@ -71,7 +71,7 @@ class Check:
     def _notify(self) -> Sequence[NodeStatus | Offline]:
         """Send the message and the heartbeat that are due, and return the survey."""
         try:
-            found = self._survey()
+            found = without_removed(self._survey())
             health = assess([_without_delivery_failure(one) for one in found])
         except RaftpiError as error:
             found, name, self._check_failure = [], self._config.me.name, str(error)
@@ -106,15 +106,14 @@ class Check:
             self.sent.append(text)
         return failure
 
-    def _save(self) -> Report:
+    def _save(self) -> ReportStatus:
         try:
             save_state(self._config, self._state, now_s()[0])
         except OSError as error:
             self._check_failure = f"cannot write {error.filename}: {error.strerror}"
         comparisons, message = self._state.comparisons, self._state.schedule.last
-        report = Report(
-            compared_s=comparisons.last.wall_s,
-            differing=tuple(comparisons.last.differing),
+        report = ReportStatus(
+            differing=tuple(f"{one:016x}" for one in comparisons.last.differing),
             has_majority=comparisons.last.has_majority,
             check_failure=self._check_failure or comparisons.failure,
             delivery_failure=self._delivery_failure,
@@ -122,7 +121,7 @@ class Check:
             message_number=message.number,
             message_digest=message.digest,
         )
-        write_report(report_path(self._config), report)
+        write_report(report_path(self._config), Report(report, comparisons.last.wall_s))
         return report
 
 

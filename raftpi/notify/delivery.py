@@ -14,6 +14,8 @@ from raftpi.notify.settings import Settings
 TIMEOUT_S = 30
 # ntfy turns a message of more than 4,096 bytes into an attachment (docs.ntfy.sh/publish).
 TEXT_LIMIT_BYTES = 4000
+# healthchecks.io answers a wrong UUID with this text, and with status 200.
+UNKNOWN_CHECK = b"OK (not found)"
 
 
 def send_message(settings: Settings, text: str) -> dict[str, str]:
@@ -50,7 +52,10 @@ def _request(url: str, body: bytes | None) -> str:
         with closing(kind(host, timeout=TIMEOUT_S)) as connection:
             connection.request("GET" if body is None else "POST", target, body, headers)
             with connection.getresponse() as reply:
-                return "" if reply.status // 100 == 2 else f"HTTP status {reply.status}"
+                if reply.status // 100 != 2:
+                    return f"HTTP status {reply.status}"
+                is_unknown = body is None and reply.read(len(UNKNOWN_CHECK)) == UNKNOWN_CHECK
+                return "the server does not know this URL" if is_unknown else ""
     except ssl.SSLCertVerificationError:
         return "the server's certificate is not trusted, or the board's date is wrong"
     except TimeoutError:

@@ -64,7 +64,9 @@ class Schedule:
             if newest > self.last.number and (newest, same.digest) in known:
                 self.delivered(same)
                 return None
-        if not lasting and not (problems & told and abs(wall_s - self.last.wall_s) >= DAY_S):
+        is_reminder = problems & told and abs(wall_s - self.last.wall_s) >= DAY_S
+        # The last message waits for a short problem, whose end no further message would tell.
+        if not (lasting or is_reminder) or (problems and lasting == told):
             self.due_s = None
             return None
         if self.due_s is None:

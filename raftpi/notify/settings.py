@@ -8,8 +8,6 @@ from urllib.parse import urlsplit
 from raftpi.errors import ConfigurationError
 from raftpi.formats.toml_file import read_toml
 
-FILE_NAME = "notify.toml"
-
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class Settings:

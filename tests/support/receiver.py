@@ -20,6 +20,7 @@ def server(host: str, port: int, log: Path) -> TCPServer:
                 file.write(json.dumps([self.command, request]) + "\n")
             self.send_response_only(int(self.path[1:]) if self.path[1:].isdigit() else 200)
             self.end_headers()
+            self.wfile.write(b"OK (not found)" if self.path == "/unknown" else b"OK")
 
         def do_GET(self):
             self.do_POST()

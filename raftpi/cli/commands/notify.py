@@ -10,12 +10,12 @@ from raftpi.cli.output import print_line
 from raftpi.client.find_cluster import from_config
 from raftpi.client.tools.comparison import compare_replicas
 from raftpi.config.file import load_config
-from raftpi.config.report_file import report_path
+from raftpi.config.report_file import report_path, settings_path
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.health.replicas import Comparison
 from raftpi.notify.check import Check
 from raftpi.notify.delivery import failures, send_heartbeat, send_message
-from raftpi.notify.settings import FILE_NAME, check_private, read_settings
+from raftpi.notify.settings import check_private, read_settings
 
 
 def notify(arguments: Namespace) -> int:
@@ -26,15 +26,15 @@ def notify(arguments: Namespace) -> int:
         read_settings(Path(arguments.validate))
         return 0
     config = load_config(arguments.config)
-    settings_path = Path(arguments.config).with_name(FILE_NAME)
-    _leave_root(settings_path, Path(config.node.data))
+    settings = settings_path(arguments.config)
+    _leave_root(settings, Path(config.node.data))
     if arguments.test:
-        return _test(settings_path, config.me.name)
+        return _test(settings, config.me.name)
     lock_path = report_path(config).with_name("lock")
     lock_path.parent.mkdir(exist_ok=True)
     with lock_path.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        check = Check(config, settings_path, lambda: survey(from_config(arguments.config), None))
+        check = Check(config, settings, lambda: survey(from_config(arguments.config), None))
         report = check.run(lambda: _compare(arguments.config))
     for text in check.sent:
         print_line(text)

@@ -46,7 +46,8 @@ def test_an_outage_is_told_once_and_its_end_after_a_reboot(make_cluster, tmp_pat
             patch.setattr(connection, "SURVEY_TIMEOUT_S", 0.1)
             settings.write_text(f'url = "{url}/503"')
             assert (run(4), run(10)) == (0, 1)
-            assert read_report(report_path(config)).delivery_failure == "url: HTTP status 503"
+            report = read_report(report_path(config))
+            assert report.status.delivery_failure == "url: HTTP status 503"
             settings.write_text(working)
             assert (run(12), run(60)) == (0, 0)
         assert len(requests(log, "GET")) == 2
@@ -58,3 +59,4 @@ def test_an_outage_is_told_once_and_its_end_after_a_reboot(make_cluster, tmp_pat
     texts = [one["body"].split(".")[0] for one in requests(log) if one["path"] == "/topic"]
     assert texts[0].startswith("Test message")
     assert texts[1:] == ["The cluster is down", "The cluster is healthy"]
+    assert cluster.clean() == (settings,)

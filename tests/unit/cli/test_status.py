@@ -9,6 +9,7 @@ from raftpi.client import Offline
 from raftpi.health.replicas import Comparison, Replica
 from raftpi.transport.resolver import look_up, name_problem
 from tests.support.fake_client import FakeClient
+from tests.support.fake_feeds import make_status
 from tests.support.fake_network import fake_network
 from tests.support.stand_in import status_of
 from tests.unit.cli.conftest import Run
@@ -183,7 +184,7 @@ def test_the_cause_replaces_a_reason_about_the_name_but_no_other(
     ("found", "code", "state"),
     [
         ([LEADER, FOLLOWER], 0, "healthy"),
-        ([LEADER, FOLLOWER, SILENT], 1, "needs_attention"),
+        ([make_status(1), make_status(2), SILENT], 1, "needs_attention"),
         ([SILENT], 4, "down"),
     ],
 )

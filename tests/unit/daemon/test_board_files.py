@@ -13,13 +13,14 @@ from raftpi.daemon import board_files
 from raftpi.daemon.board_files import BoardFiles
 from raftpi.doctor.disk import acknowledge_damage, check_health
 from raftpi.doctor.finding import Severity
-from raftpi.formats.json_documents import DAY_US, empty_status
+from raftpi.formats.json_documents import empty_status
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import ReportStatus, ScrubStatus, pack_status, unpack_status
 from raftpi.storage.directory import DataDirectory
 from raftpi.storage.real_disk import RealDisk
 from raftpi.system import clock
 from raftpi.system.damage_record import DAMAGE_RECORD, read_damage
+from raftpi.system.durations import DAY_US
 from raftpi.system.mounts import Medium
 from tests.support.certificates import make_certificate
 from tests.unit.doctor.fake_board import fake_board
@@ -75,7 +76,9 @@ def test_a_full_disk_or_a_damaged_record_hides_no_damage(config: Config) -> None
 def test_the_report_travels_in_the_status(config: Config) -> None:
     files = files_of(config)
     assert files.report(clock.now_us()) == ReportStatus()
-    report = Report(compared_s=int(time.time()) - 86_400, differing=(255,), check_failure="\udc80")
+    (config.node.data / "notify.toml").touch()
+    status = ReportStatus(differing=("00000000000000ff",), check_failure="\udc80")
+    report = Report(status, int(time.time()) - 86_400)
     write_report(report_path(config), report)
     files.look()
     with patch("time.time", return_value=time.time() + 10**6):
@@ -94,7 +97,8 @@ def test_a_damaged_report_is_a_failed_check(config: Config, text: str) -> None:
 
 
 def test_an_enabled_timer_that_never_runs_gets_overdue(config, monkeypatch):
-    monkeypatch.setattr(board_files, "is_timer_enabled", lambda _: True)
+    monkeypatch.setattr("raftpi.config.report_file.SERVICE_RUNTIME", config.node.runtime)
+    monkeypatch.setattr("raftpi.config.report_file.ENABLED_TIMER", config.node.data)
     files, now_us = files_of(config), clock.now_us()
     files.look()
     assert files.report(now_us + DAY_US).written_us_ago >= DAY_US
@@ -114,3 +118,18 @@ def test_the_expiry_is_that_of_the_last_usable_certificate(config: Config, tmp_p
     new_key.replace(key)
     files.look()
     assert (round(files.certificate_left_us() / DAY_US), files.certificate_failure) == (20_000, "")
+
+
+def test_a_comparison_does_not_stay_new_after_the_clock_was_set_back(config: Config) -> None:
+    write_report(report_path(config), Report(compared_s=int(time.time()) + 400 * 86_400))
+    assert files_of(config).report(0).compared_us_ago > 2 * DAY_US
+
+
+def test_a_destination_without_a_timer_gets_overdue(config: Config, tmp_path: Path) -> None:
+    (tmp_path / "notify.toml").touch()
+    assert files_of(config).report(clock.now_us() + DAY_US).written_us_ago >= DAY_US
+
+
+def test_one_run_by_hand_makes_no_further_ones_due(config: Config) -> None:
+    write_report(report_path(config), Report())
+    assert files_of(config).report(clock.now_us() + DAY_US).written_us_ago == -1

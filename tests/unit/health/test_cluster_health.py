@@ -33,9 +33,10 @@ def ids(*changes, **options):
         ({"data_bytes": 91, "data_limit_bytes": 100}, "memory:pi2"),
         ({"sync": SyncStatus(pending_us=11_000_000)}, "disk_slow:pi2"),
         (
-            {"sync": SyncStatus(count=999, p99_us=600_000), "wear": WearStatus(last_hour=BUSY)},
+            {"sync": SyncStatus(count=999, p99_us=600_000), "wear": WearStatus(last_day=BUSY)},
             "disk_slow:pi2",
         ),
+        ({"sync": SyncStatus(count=999, p50_us=600_000, p99_us=600_000)}, "disk_slow:pi2"),
         ({"wear": WearStatus(last_day=BUSY, endurance_bytes=10**11)}, "disk_wear:pi2"),
         ({"scrub": ScrubStatus(unacknowledged_count=1)}, "disk_damage:pi2"),
         ({"backup_expected_us": 0, "backup_failure": "gone"}, "backup_failed:pi2"),
@@ -65,7 +66,7 @@ def test_one_fault_is_one_problem(changes, problem):
         {"backup_expected_us": 9 * DAY_US, "backup_count": 1, "backup_us_ago": DAY_US},
         {"certificate_left_us": 15 * DAY_US},
         {"scrub": ScrubStatus(rot_count=1)},
-        {"sync": SyncStatus(count=9, p99_us=600_000), "wear": WearStatus(last_hour=BUSY)},
+        {"sync": SyncStatus(count=9, p99_us=600_000), "wear": WearStatus(last_day=BUSY)},
         {"report": OLD, "uptime_us": 1},
     ],
 )
@@ -129,3 +130,13 @@ def test_a_difference_ends_only_with_a_rejoin_or_a_complete_comparison():
     assert ids(comparison=Comparison(differing=(Replica(2, "pi2", 102),))) == [
         "replicas_differ:pi2"
     ]
+
+
+def test_a_removed_board_that_is_still_configured_may_be_off():
+    assert assess([*survey(), Offline(id=4, name="pi4", endpoint="tcp://127.0.0.1:1")]).is_healthy
+
+
+def test_a_rare_write_does_not_bring_back_the_slow_syncs_of_weeks_ago():
+    one = WearSpan(batch_count=1)
+    wear = WearStatus(last_hour=one, last_day=one)
+    assert ids({"sync": SyncStatus(count=999, p99_us=600_000), "wear": wear}) == []

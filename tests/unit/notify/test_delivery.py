@@ -54,3 +54,9 @@ def test_a_mistake_is_named_without_the_secret(tmp_path_factory, line, cause):
     with pytest.raises(ConfigurationError, match=cause) as caught:
         read_settings(path)
     assert "SECRET" not in str(caught.value)
+
+
+def test_a_heartbeat_for_an_unknown_check_has_failed_despite_status_200(tmp_path):
+    with receiving(tmp_path / "log") as url:
+        results = send_heartbeat(Settings(heartbeat_url=f"{url}/unknown"))
+    assert results == {"heartbeat_url": "the server does not know this URL"}

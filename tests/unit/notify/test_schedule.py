@@ -92,3 +92,9 @@ def test_reminders_go_on_after_a_jump_of_the_clock(boards, jump_days):
     boards.run(30, "a")
     boards.jump_s = jump_days * DAY_S
     assert boards.run(DAY_MINUTES + 60, "a") == [(0, "a")] * 2
+
+
+def test_the_last_message_waits_until_it_can_say_that_all_is_well(boards):
+    boards.run(30, "a")
+    assert [one for restart in "bcdef" for one in boards.run(4, restart)] == []
+    assert boards.run(30) == [(0, "")]
