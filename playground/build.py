@@ -35,7 +35,7 @@ PIP_OPTIONS = (
     *("--platform=manylinux2014_x86_64", "--platform=any"),
 )
 
-# These folders of raftpi need a terminal, processes or hardware.
+# These parts of raftpi need a terminal, processes, sockets or hardware.
 LEFT_OUT = (
     "cli",
     "demo",
@@ -44,27 +44,42 @@ LEFT_OUT = (
     "kubernetes",
     "led",
     "local_cluster",
+    "notify",
+    "strip",
     "testing",
     "verification/search",
     "web/static",
+    *(f"daemon/{name}.py" for name in ("board_files", "listeners", "main", "socket_loop")),
+    *(f"transport/{name}.py" for name in ("client_socket", "curve", "peer_sockets", "sockets")),
+    *(f"web/{name}.py" for name in ("access_control", "server")),
 )
-# Parts of the standard library that nothing here uses, by the beginning of their names. They
-# would make the first visit longer.
+# Parts of the standard library and the packages that nothing here uses, by the beginning of their
+# names. They would make the first visit longer.
 UNUSED_LIBRARY = (
     # Tools for programmers
     *("_pyrepl/", "bdb.", "cmd.", "compileall.", "doctest.", "modulefinder.", "optparse.", "pdb."),
     *("pickletools.", "profile.", "pstats.", "pydoc.", "timeit.", "trace.", "unittest/"),
+    *("anyio/pytest_plugin.", "cProfile.", "py_compile.", "pyclbr.", "pyodide/console."),
+    *("rlcompleter.", "starlette/testclient.", "symtable.", "tabnanny.", "zipapp."),
+    # Command lines and log files
+    *("argparse.", "asyncio/__main__.", "asyncio/tools.", "filecmp.", "fileinput.", "getopt."),
+    *("getpass.", "gettext.", "logging/config.", "logging/handlers.", "sysconfig/__main__."),
+    # Other event loops
+    *("anyio/_backends/_trio.", "asyncio/proactor_events.", "asyncio/windows_", "sched."),
     # Processes and networks, which a page does not have
     *("concurrent/interpreters/", "ctypes/", "ftplib.", "http/cookiejar.", "http/server."),
     *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
+    "concurrent/futures/process.",
     *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
     # Formats
     *("configparser.", "email/_header_value_parser.", "email/headerregistry.", "email/mime/"),
     *("mailbox.", "plistlib.", "sqlite3/", "tarfile.", "wave.", "xml/", "zoneinfo/"),
+    *("_markupbase.", "email/contentmanager.", "email/generator.", "email/policy.", "html/parser."),
     # Code pages, except cp437, which zipimport needs
     *(f"encodings/{name}" for name in ("cp1", "cp7", "cp8", "cp9", "iso", "koi8", "mac")),
-    # Frozen in the interpreter
-    "importlib/_bootstrap",
+    *(f"encodings/{name}" for name in ("cp0", "cp2", "cp42", "cp5", "hp", "kz", "pa", "pt", "tis")),
+    # Built into the interpreter
+    *("_pydatetime.", "_pyio.", "importlib/_bootstrap"),
 )
 # The modules of the workers. The snapshot contains them and all that they import.
 MAIN_MODULES = (
