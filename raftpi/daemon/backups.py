@@ -10,6 +10,7 @@ import threading
 import time
 from pathlib import Path
 
+from raftpi.health.problem import OVERDUE_US
 from raftpi.recovery.copies import Copy, copies_in, newest_age_s
 from raftpi.system import clock
 
@@ -85,6 +86,9 @@ class BackupMonitor:
         elif directory is not None and directory == self._had_copies:
             # The mount point of a missing disk is an empty directory.
             failure = failure or f"all backups in {directory} are gone"
+        elif self.expected_us(clock.now_us()) > OVERDUE_US:
+            # This also holds after a restart, and while other boards have backups.
+            failure = failure or f"there is no backup in {directory}"
         self._failure, self._found = failure, _look(copies)
 
 

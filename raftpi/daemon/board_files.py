@@ -150,7 +150,8 @@ class BoardFiles:
         from raftpi.system.certificate import expiry_s
 
         try:
-            self._expiry_s, self.certificate_failure = expiry_s(certificate, key), ""
+            self._expiry_s = expiry_s(certificate, key, time.time())  # noqa: TID251
+            self.certificate_failure = ""
         except (OSError, ValueError) as error:
             # The gateway keeps its former certificate, so that one's time stays too.
             self.certificate_failure = f"{certificate} or its key cannot be used: {error}"

@@ -10,18 +10,17 @@ from typing import NamedTuple
 from raftpi.health.access import access_problems
 from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
 from raftpi.health.leader import leader_with_quorum, unreached_leader
+from raftpi.health.problem import OVERDUE_US
 from raftpi.health.problem import Problem as Problem
 from raftpi.health.replicas import Comparison, difference_reason, difference_remedy
 from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
 from raftpi.health.timings import timing_problems
 from raftpi.status import Condition, NodeStatus, Offline
-from raftpi.system.durations import DAY_US, HOUR_US, shown_duration
+from raftpi.system.durations import HOUR_US, shown_duration
 
 HEALTHY, NEEDS_ATTENTION, DOWN = "healthy", "needs_attention", "down"
 NO_LEADER = "no_leader"
 IS_OFFLINE = "does not answer"
-# Backups and comparisons are daily, and one of them may be missed.
-OVERDUE_US = 2 * DAY_US
 MAX_RECENT_TERM_COUNT = 3
 
 

@@ -2,6 +2,11 @@
 
 from typing import NamedTuple
 
+from raftpi.system.durations import DAY_US
+
+# Backups and comparisons are daily, and one of them may be missed.
+OVERDUE_US = 2 * DAY_US
+
 
 class Problem(NamedTuple):
     """What is wrong, and what to do.

@@ -6,6 +6,7 @@ import os
 import signal
 import ssl
 import subprocess
+import threading
 from contextlib import closing
 from urllib.parse import unquote_to_bytes, urlsplit
 
@@ -40,6 +41,15 @@ def failures(results: dict[str, str]) -> str:
 
 
 def _request(url: str, body: bytes | None) -> str:
+    # The timeout of a socket limits each read, but neither their sum nor the name server.
+    results: list[str] = []
+    thread = threading.Thread(target=lambda: results.append(_exchange(url, body)), daemon=True)
+    thread.start()
+    thread.join(TIMEOUT_S)
+    return results[0] if results else f"no answer in {TIMEOUT_S} s"
+
+
+def _exchange(url: str, body: bytes | None) -> str:
     # urllib would follow a redirect without the body, and report success.
     parts = urlsplit(url)
     headers = {"User-Agent": "raftpi", "Content-Type": "text/plain; charset=utf-8"}
@@ -49,17 +59,17 @@ def _request(url: str, body: bytes | None) -> str:
     target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
     kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
     try:
-        with closing(kind(host, timeout=TIMEOUT_S)) as connection:
+        with closing(kind(host, timeout=2 * TIMEOUT_S)) as connection:
             connection.request("GET" if body is None else "POST", target, body, headers)
             with connection.getresponse() as reply:
+                if reply.status // 100 == 3:
+                    return f"HTTP status {reply.status}, a redirect; use the final URL"
                 if reply.status // 100 != 2:
                     return f"HTTP status {reply.status}"
                 is_unknown = body is None and reply.read(len(UNKNOWN_CHECK)) == UNKNOWN_CHECK
                 return "the server does not know this URL" if is_unknown else ""
     except ssl.SSLCertVerificationError:
         return "the server's certificate is not trusted, or the board's date is wrong"
-    except TimeoutError:
-        return f"no answer in {TIMEOUT_S} s"
     except (OSError, ValueError, http.client.HTTPException) as error:
         return getattr(error, "strerror", None) or type(error).__name__
 

@@ -35,13 +35,17 @@ def read_settings(path: Path) -> Settings:
             "people need sudo"
         ) from None
     except (ValueError, RecursionError):
-        raise ConfigurationError(f'{path} is not valid TOML; write lines like url = "…"') from None
+        raise ConfigurationError(
+            f'{path} is not valid TOML; write lines like url = "…", and save it as UTF-8'
+        ) from None
     names = [one.name for one in fields(Settings)]
     for name, value in document.items():
         if name not in names:
             raise ConfigurationError(f"{path}: {name} is unknown; use {', '.join(names)}")
         if not isinstance(value, str) or "\0" in value:
             raise ConfigurationError(f"{path}: {name} must be text in quotes")
+        if value.isspace():
+            raise ConfigurationError(f"{path}: {name} has only spaces")
         if name.endswith("url") and value and not _is_url(value):
             raise ConfigurationError(
                 f"{path}: {name} must be like https://HOST/PATH, in ASCII and without spaces"

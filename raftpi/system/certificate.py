@@ -4,28 +4,39 @@ import binascii
 import ssl
 from datetime import datetime
 from pathlib import Path
+from typing import NoReturn
 
 _VERSION_TAG, _UTC_TIME_TAG = 0xA0, 0x17
 
 
-def expiry_s(certificate: Path, key: Path | None) -> float:
+def expiry_s(certificate: Path, key: Path | None, now_s: float) -> float:
     """Return when the first certificate of a PEM file expires, in seconds of the wall clock.
 
     Raises OSError or ValueError if a server cannot use these files. The module `ssl` tells this
     time only of a peer or an authority, so it is read as RFC 5280, section 4.1, describes.
     """
-    # Without a password, OpenSSL would ask for that of an encrypted key on the terminal.
-    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password="")
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=_no_password)
     text = certificate.read_bytes().partition(b"CERTIFICATE-----")[2].partition(b"-----")[0]
     (_, signed), *_ = _elements(binascii.a2b_base64(text))
     (_, body), *_ = _elements(signed)
     _serial, _signature, _issuer, validity, *_ = (
         content for tag, content in _elements(body) if tag != _VERSION_TAG
     )
-    _not_before, (tag, not_after) = _elements(validity)
+    not_before, not_after = (_date(*one) for one in _elements(validity))
+    if now_s < not_before.timestamp():
+        raise ValueError(f"it is not valid before {not_before}, or the board's date is wrong")
+    return not_after.timestamp()
+
+
+def _no_password() -> NoReturn:
+    # Without this, OpenSSL would ask on the terminal.
+    raise ValueError("the key has a passphrase")
+
+
+def _date(tag: int, text: bytes) -> datetime:
     if tag == _UTC_TIME_TAG:
-        not_after = (b"20" if not_after < b"50" else b"19") + not_after
-    return datetime.strptime(not_after.decode(), "%Y%m%d%H%M%S%z").timestamp()
+        text = (b"20" if text < b"50" else b"19") + text
+    return datetime.strptime(text.decode(), "%Y%m%d%H%M%S%z")
 
 
 def _elements(data: bytes) -> list[tuple[int, bytes]]:

@@ -98,4 +98,5 @@ def test_a_restart_does_not_delay_the_warning_about_a_first_backup(tmp_path: Pat
     with patch("time.time", return_value=time.time() + 50 * HOUR_S):
         monitor.use(tmp_path, str(config))
     assert monitor.expected_us(clock.now_us()) > 49 * HOUR_S * 1_000_000
+    wait_until(lambda: "no backup" in monitor.failure(clock.now_us()), "an empty mount point", 30)
     monitor.use(None)

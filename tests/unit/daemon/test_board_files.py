@@ -3,6 +3,7 @@
 import time
 from dataclasses import replace
 from pathlib import Path
+from subprocess import check_output
 from unittest.mock import patch
 
 import pytest
@@ -133,3 +134,19 @@ def test_a_destination_without_a_timer_gets_overdue(config: Config, tmp_path: Pa
 def test_one_run_by_hand_makes_no_further_ones_due(config: Config) -> None:
     write_report(report_path(config), Report())
     assert files_of(config).report(clock.now_us() + DAY_US).written_us_ago == -1
+
+
+def test_a_future_certificate_and_a_passphrase_are_named(config: Config, tmp_path: Path) -> None:
+    pem, key = tmp_path / "web.pem", tmp_path / "web.key"
+    make_certificate(pem, key, 30)
+    web = replace(config.web, certificate=pem, certificate_key=key)
+    with patch("time.time", return_value=time.time() - 86_400):
+        files = files_of(replace(config, web=web))
+    assert "not valid before" in files.certificate_failure
+    files.look()
+    assert files.certificate_failure == ""
+    key.write_bytes(
+        check_output(["openssl", "pkey", "-in", key, "-aes128", "-passout", "pass:abcd"])
+    )
+    files.look()
+    assert "key has a passphrase" in files.certificate_failure

@@ -1,5 +1,7 @@
 """Settings, requests and commands."""
 
+import threading
+
 import pytest
 
 from raftpi.errors import ConfigurationError
@@ -28,8 +30,8 @@ def test_a_long_text_is_cut_between_characters(tmp_path):
 
 def test_failures_are_named_without_the_secret(tmp_path, monkeypatch):
     with receiving(tmp_path / "log") as url:
-        for code in (301, 429):
-            assert send_message(Settings(url=f"{url}/{code}"), "") == {"url": f"HTTP status {code}"}
+        assert send_message(Settings(url=f"{url}/429"), "") == {"url": "HTTP status 429"}
+        assert "use the final URL" in send_message(Settings(url=f"{url}/301"), "")["url"]
     assert send_message(Settings(url=url), "") == {"url": "Connection refused"}
     assert send_message(Settings(command="exit 3"), "") == {"command": "exit code 3"}
     monkeypatch.setattr(delivery, "TIMEOUT_S", 0.01)
@@ -41,6 +43,7 @@ def test_failures_are_named_without_the_secret(tmp_path, monkeypatch):
     [
         ("url = SECRET", "not valid TOML"),
         ('url = "http://localhost/SECRET"\ncommand = "cat"', "not both"),
+        ('command = " "', "only spaces"),
         ('uri = "SECRET"', "uri is unknown"),
         ('command = ["SECRET"]', "must be text"),
         ('url = "localhost/SECRET"', "must be like"),
@@ -60,3 +63,11 @@ def test_a_heartbeat_for_an_unknown_check_has_failed_despite_status_200(tmp_path
     with receiving(tmp_path / "log") as url:
         results = send_heartbeat(Settings(heartbeat_url=f"{url}/unknown"))
     assert results == {"heartbeat_url": "the server does not know this URL"}
+
+
+def test_the_time_limit_is_for_the_whole_request(monkeypatch):
+    answers = threading.Event()
+    monkeypatch.setattr(delivery, "TIMEOUT_S", 0.01)
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_: answers.wait() and [])
+    assert "no answer" in send_message(Settings(url="http://localhost/"), "")["url"]
+    answers.set()
