@@ -191,7 +191,7 @@ def judge_timing(configured: str, in_use: str, measured: Measured) -> CheckResul
     why = misfit(PROFILES[current], measured)
     if why:
         remedy = (
-            f"set raftpi_timing: {best} in the inventory and run site.yml, or set "
+            f"set raftpi_timing: {best} in the inventory and run `make boards`, or set "
             f'timing = "{best}" in [cluster] on every board and restart one after the other'
         )
         return advice(

@@ -20,6 +20,8 @@ from raftpi.doctor.software import board_client_key
 from raftpi.errors import RaftpiError
 from raftpi.formats.endpoint import name_in, numeric_endpoint, parse_endpoint
 from raftpi.formats.units import shown_duration
+from raftpi.health.leader import leader_with_quorum
+from raftpi.health.manual_action import manual_action
 from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
 from raftpi.status import NodeStatus
 from raftpi.transport.address_hints import AddressHints
@@ -359,8 +361,11 @@ def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
     clusters = clusters_in(survey.statuses)
     if len(clusters) > 1:
         return problem(CLUSTER_NAME, split_problem(clusters), split_remedy(clusters))
+    leader = leader_with_quorum(survey.statuses)
     tasks = [
-        f"{s.name} needs manual action: {s.needs_person}" for s in survey.statuses if s.needs_person
+        f"{s.name} needs manual action: {action}"
+        for s in survey.statuses
+        if (action := manual_action(s, leader))
     ]
     if tasks:
         return problem(CLUSTER_NAME, "; ".join(tasks), "see the journal of that board")

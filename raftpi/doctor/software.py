@@ -171,7 +171,7 @@ def board_client_key(config: Config, config_path: Path, board: HostSystem) -> Cl
 def judge_trust(config: Config, trust: Trust) -> CheckResult:
     """Evaluate whether trusted.toml has the keys and addresses of exactly the members."""
     remedy = (
-        f"update {config.security.trusted} with the playbook site.yml or `raftpi keys make`, then "
+        f"update {config.security.trusted} with `make boards` or `raftpi keys make`, then "
         "run: sudo systemctl reload raftpi"
     )
     missing = [member.name for member in config.members if not trust.node_keys(member.id)]

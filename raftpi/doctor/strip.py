@@ -100,7 +100,7 @@ def check_key(path: Path, trusted: Path, board: HostSystem) -> CheckResult:
     if public in known or trust.user_of(public):
         return ok(KEY_CHECK_NAME, f"{text}, accepted by this node")
     remedy = (
-        f'run the playbook site.yml, or add a [[client]] with a name, public = "{public}" and '
+        f'run `make boards`, or add a [[client]] with a name, public = "{public}" and '
         f'read = ["{UNIT}/"] to {rights} on every board, and run: sudo systemctl reload raftpi'
     )
     return problem(KEY_CHECK_NAME, f"{text} is in neither {rights.name} nor {trusted.name}", remedy)

@@ -39,7 +39,7 @@ def access_problems(statuses: Iterable[NodeStatus]) -> list[AccessProblem]:
             # No group is called right: a key may have been removed on only one board so far.
             first, *others = (", ".join(names) for names in sorted(boards.values(), key=len))
             text = f"the {kind} on {first} differ from those on {' and on '.join(others)}"
-            remedy = f"run site.yml, or copy the right {file} to every board"
+            remedy = f"run `make boards`, or copy the right {file} to every board"
             if kind != TOKENS:
                 remedy += f" and run `{RELOAD}` there"
             problems.append(AccessProblem(kind, text, remedy))

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from raftpi.health.manual_action import manual_action
 from raftpi.health.problem import Problem
 from raftpi.status import NEARLY_FULL_PERCENT, NodeStatus
 from raftpi.system.durations import DAY_US, HOUR_US, shown_duration
@@ -19,18 +20,16 @@ DOCTOR = "run `sudo raftpi doctor` there"
 _Found = Iterator[tuple[str, str, str]]
 
 
-def board_problems(status: NodeStatus) -> list[Problem]:
+def board_problems(status: NodeStatus, leader: NodeStatus | None) -> list[Problem]:
     """Return the problems of this node, of its disk, and of the services beside it."""
-    return [
-        Problem(f"{kind}:{status.name}", reason, remedy)
-        for check in (_node, _disk, _services)
-        for kind, reason, remedy in check(status, status.name)
-    ]
+    name = status.name
+    found = (*_node(status, name, leader), *_disk(status, name), *_services(status, name))
+    return [Problem(f"{kind}:{name}", reason, remedy) for kind, reason, remedy in found]
 
 
-def _node(status: NodeStatus, name: str) -> _Found:
-    if status.needs_person:
-        yield "manual_action", f"{name} needs manual action", status.needs_person
+def _node(status: NodeStatus, name: str, leader: NodeStatus | None) -> _Found:
+    if action := manual_action(status, leader):
+        yield "manual_action", f"{name} needs manual action", action
     elif status.in_doubt or status.standing == "joining":
         yield "no_vote", f"{name} has no vote until it has caught up", f"if this lasts, {DOCTOR}"
     if status.behind_us > LAG_US:

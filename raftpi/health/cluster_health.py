@@ -10,6 +10,7 @@ from typing import NamedTuple
 from raftpi.health.access import access_problems
 from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
 from raftpi.health.leader import leader_with_quorum, unreached_leader
+from raftpi.health.manual_action import manual_action
 from raftpi.health.problem import OVERDUE_US
 from raftpi.health.problem import Problem as Problem
 from raftpi.health.replicas import Comparison, difference_reason, difference_remedy
@@ -82,7 +83,7 @@ def assess(
         *_members(statuses, leader, members),
         *_differences(statuses, comparison, local_directory),
         *_missing_comparison(statuses, comparison),
-        *(problem for status in statuses for problem in board_problems(status)),
+        *(problem for status in statuses for problem in board_problems(status, leader)),
         *_elections(statuses),
         *_backups(statuses),
         *(Problem("timing", text, remedy) for text, remedy in timing_problems(statuses)),
@@ -142,7 +143,7 @@ def _members(
             reason = f"{name} {IS_OFFLINE}"
         elif not status.reaches_leader:
             reason = f"{name} hears the leader, but cannot reach it"
-        elif leader and not status.leader and not status.needs_person:
+        elif leader and not status.leader and not manual_action(status, leader):
             reason = f"{name} does not hear the leader"
         else:
             continue

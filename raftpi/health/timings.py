@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from raftpi.status import NodeStatus
 
 CHANGE_REMEDY = (
-    "set raftpi_timing in the inventory and run site.yml, or set `timing` in [cluster] on every "
-    "board and restart one after the other"
+    "set raftpi_timing in the inventory and run `make boards`, or set `timing` in [cluster] on "
+    "every board and restart one after the other"
 )
 
 

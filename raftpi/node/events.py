@@ -67,9 +67,10 @@ def bootstrap_progress(bootstrap: Bootstrap) -> NodeEvent | None:
         return NodeEvent(
             text=(
                 "has an empty data directory although the cluster exists: it does not vote and "
-                "does not count for a majority. Run `raftpi member replace` with its name "
-                "(`raftpi member add` for a new node). If the directory is on a disk that is not "
-                "mounted, mount it and restart instead. Do not put an older copy back"
+                "does not count for a majority. Run `make boards`, or by hand `raftpi member add` "
+                "for a new node and `raftpi member replace` for a member. If the directory is on a "
+                "disk that is not mounted, mount it and restart instead. Do not put an older copy "
+                "back"
             ),
             severity="error",
             fields={"topic": "cluster"},
@@ -119,7 +120,8 @@ def member_lost_data(hello: Hello) -> NodeEvent:
     return NodeEvent(
         text=(
             f"{hello.name} (node {hello.node_id}) has an empty data directory: it does not count "
-            f"for a majority until it is replaced (`raftpi member replace {hello.name}`)"
+            f"for a majority until it is replaced (`make boards`, or by hand "
+            f"`raftpi member replace {hello.name}`)"
         ),
         severity="warning",
         fields={"node": hello.node_id},
@@ -131,7 +133,7 @@ def joining_node_found(hello: Hello) -> NodeEvent:
     return NodeEvent(
         text=(
             f"{hello.name} (node {hello.node_id}) is not a member: to add it, run "
-            f"`raftpi member add {hello.name}`"
+            f"`make boards`, or by hand `raftpi member add {hello.name}`"
         ),
         fields={"node": hello.node_id},
     )

@@ -129,9 +129,10 @@ def _needed_action(node: Node, name: str, now_us: int) -> str:
         return node.bootstrap.problem
     if node.has_lost_memory():
         return (
-            "the data directory is empty, but the cluster exists: run "
-            f"`raftpi member replace {name}`. If the directory is on a disk that is not mounted, "
-            "mount it and restart the daemon instead"
+            "the data directory is empty, but the cluster exists: run `make boards`, or by hand "
+            f"`raftpi member add {name}` for a new node and `raftpi member replace {name}` for a "
+            "member. If the directory is on a disk that is not mounted, mount it and restart the "
+            "daemon instead"
         )
     if _is_removed(node):
         return (

@@ -26,7 +26,7 @@ SERVICE = "_raftpi._tcp"
 BROWSE = ("avahi-browse", "--parsable", "--resolve", "--terminate", SERVICE)
 BROWSE_TIMEOUT_S = 15.0
 HEAD = ("NODE", "ID", "ADDRESS", "STATE", "NEXT STEP")
-TRUST_FIRST = "add it to inventory.yml, then run: ansible-playbook add.yml"
+TRUST_FIRST = "make boards BOARDS='...', with the names of all boards"
 # The conditions of a daemon that waits with an empty data directory.
 WAITING = ("lost_memory", "founding")
 

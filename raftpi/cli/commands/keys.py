@@ -272,7 +272,7 @@ def _note_one_board(file: str | None) -> None:
     if not file:
         print_note(
             "this changes only this board, and the playbook undoes it. For all boards, use --file "
-            "with the file that raftpi_web_tokens names in the inventory, and run site.yml"
+            "with the file that raftpi_web_tokens names in the inventory, and run `make boards`"
         )
 
 

@@ -112,7 +112,7 @@ def test_a_new_board_shows_the_command_to_add_it_without_waiting() -> None:
         assert health.has_started(output, 4, True)
         found = health.health(output, 4)
         assert found["is_in_order"]
-        assert found["remedy"].endswith("ansible-playbook add.yml")
+        assert found["remedy"].endswith("make boards (or the playbook add.yml)")
 
 
 def test_a_board_works_again_when_it_is_at_least_as_well_as_before() -> None:
@@ -173,7 +173,7 @@ def test_a_board_with_an_empty_directory_shows_the_command_to_replace_it() -> No
     assert health.has_started(output, 3, True)
     found = health.health(output, 3)
     assert found["is_in_order"]
-    assert "ansible-playbook replace.yml -e raftpi_board=pi3" in found["remedy"]
+    assert "make boards (or the playbook replace.yml)" in found["remedy"]
 
 
 @pytest.mark.parametrize(
@@ -206,7 +206,7 @@ def test_the_summary_has_a_line_for_every_board_of_the_inventory() -> None:
     assert lines[1].startswith("pi2: has an empty data directory  NEEDS MANUAL ACTION: ")
     assert "not included in this run" in lines[2]
     [*_, last] = health.summary(members, hostvars, [{"name": "pi9"}])
-    assert last.endswith("ansible-playbook remove.yml -e raftpi_board=pi9")
+    assert last.endswith("make boards-remove raftpi_board=pi9")
 
 
 def test_a_check_reports_boards_without_raftpi() -> None:

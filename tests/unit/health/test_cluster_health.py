@@ -140,3 +140,19 @@ def test_a_rare_write_does_not_bring_back_the_slow_syncs_of_weeks_ago():
     one = WearSpan(batch_count=1)
     wear = WearStatus(last_hour=one, last_day=one)
     assert ids({"sync": SyncStatus(count=999, p99_us=600_000), "wear": wear}) == []
+
+
+# The text is that of 0.3.0, which gives new nodes the same advice.
+EMPTY = {"condition": "lost_memory", "cluster_id": 0, "needs_person": "raftpi member replace"}
+
+
+@pytest.mark.parametrize(
+    ("node_id", "changes", "verb"), [(3, EMPTY, "replace"), (4, EMPTY, "add"), (4, {}, "add")]
+)
+def test_a_board_without_a_vote_gets_the_command_that_the_leader_accepts(node_id, changes, verb):
+    found = [*survey()[: node_id - 1], make_status(node_id, leader=0, **changes)]
+    (problem,) = assess(found).problems
+    assert problem.id == f"manual_action:pi{node_id}"
+    assert "`make boards`" in problem.remedy
+    assert problem.remedy.count("raftpi member") == 1
+    assert f"`raftpi member {verb} pi{node_id}`" in problem.remedy

@@ -77,7 +77,7 @@ def removal_error(cluster, board):
     if not rest:
         return (
             f"{board['name']} is the only board with a vote. To delete raftpi on all boards, run "
-            "uninstall.yml -e raftpi_board=all"
+            "make boards-uninstall raftpi_board=all"
         )
     needed_count = len(rest) // 2 + 1
     if len(rest) - len(silent) >= needed_count:

@@ -18,9 +18,7 @@ def demo_roles(output, members):
     leaders = [one for one, node in found.items() if node.get("role") == "leader" and one in by_id]
     if missing or len(leaders) != 1:
         text = f"no answer from {', '.join(missing)}" if missing else "there is no leader"
-        raise ValueError(
-            f"the demo needs all boards: {text} (start them with: ansible-playbook start.yml)"
-        )
+        raise ValueError(f"the demo needs all boards: {text} (start them with: make boards-start)")
     if len(members) < 3:
         raise ValueError("the demo needs at least three boards")
     followers = [member for member in members if member["id"] != leaders[0]]

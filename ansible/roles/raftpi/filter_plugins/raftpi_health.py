@@ -187,7 +187,7 @@ def level_error(outputs, release, level, is_forced=False):
         return ""
     return (
         f"no board {'is ready' if online else 'answers'}, so it is unknown whether {release} can "
-        "read the data of the cluster. Start the boards with start.yml, or install it anyway with "
+        "read the data of the cluster. Run `make boards-start` first, or install it anyway with "
         "-e raftpi_restart_anyway=true"
     )
 
@@ -234,14 +234,14 @@ def health(output, node_id, lamp=""):
     node = _find(found, node_id)
     member_ids = _member_ids(found)
     if node.get("condition") in (*WAITING, None) and member_ids and node_id not in member_ids:
-        remedy = "give it a vote: ansible-playbook add.yml"
+        remedy = "give it a vote: make boards (or the playbook add.yml)"
         return _health("is no member of the cluster yet", remedy, is_in_order=True)
     if not node.get("online"):
         return _health("does not answer", "see the reason with: journalctl -u raftpi")
     if node.get("condition") == "lost_memory":
         remedy = (
             "its data directory is empty, so it has no vote until you run: "
-            f"ansible-playbook replace.yml -e raftpi_board={node['name']}"
+            "make boards (or the playbook replace.yml)"
         )
         return _health("has an empty data directory", remedy, is_in_order=True)
     if node.get("needs_person"):
@@ -265,7 +265,7 @@ def summary(members, hostvars, left=()):
     """
     return [_line(member, hostvars[member["host"]]) for member in members] + [
         f"{member['name']}: is not in the inventory, but still a member of the cluster"
-        f"{ACTION}ansible-playbook remove.yml -e raftpi_board={member['name']}"
+        f"{ACTION}make boards-remove raftpi_board={member['name']}"
         for member in left
     ]
 

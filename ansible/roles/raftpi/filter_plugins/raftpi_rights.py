@@ -148,8 +148,9 @@ def rights_errors(wanted, surveys, clients, release_knows_rights=True, is_insecu
         if places:
             errors.append(
                 f"This release knows no rights, but {'; '.join(places)}. To go back, delete them "
-                "from the inventory and run site.yml with the present release. What was made by "
-                "hand, delete in /etc/raftpi/rights.toml and with `raftpi web-token NAME --remove`"
+                "from the inventory and run `make boards` with the present release. What was made "
+                "by hand, delete in /etc/raftpi/rights.toml and with "
+                "`raftpi web-token NAME --remove`"
             )
     listed = [str(client["public"]).strip() for client in clients]
     for host, survey in surveys.items():

@@ -21,7 +21,7 @@ def wifi_warning(survey, timing, address):
     return (
         f"{address} {verb} reached by Wi-Fi ({', '.join(wireless)}), but the timing is wired, so "
         "short pauses of the Wi-Fi start elections. Set raftpi_timing: wifi in the inventory, and "
-        "run site.yml again"
+        "run `make boards` again"
     )
 
 

@@ -23,7 +23,7 @@
     that: raftpi_cluster.command_host != ""
     fail_msg: >-
       No board that can be reached follows a leader. A majority of the members must run: see raftpi status. If boards
-      are lost for good, use recover.yml
+      are lost for good, run `make boards-recover`
     quiet: true
   when: not ansible_check_mode
   run_once: true

@@ -50,6 +50,6 @@
     raftpi_is_reached: "{{ raftpi_selected_board.host in ansible_play_hosts }}"
     raftpi_left_to_do: >-
       {{ 'Nothing is left to do: it is not in the inventory' if raftpi_selected_board.host == ''
-      else 'Delete ' ~ raftpi_selected_board.host ~ ' from the inventory now' ~ (', or first uninstall.yml -e raftpi_board='
+      else 'Delete ' ~ raftpi_selected_board.host ~ ' from the inventory now' ~ (', or first run: make boards-uninstall raftpi_board='
       ~ raftpi_selected_board.name if raftpi_is_reached else '. The board could not be reached, so it may still run') }}
   run_once: true

@@ -10,13 +10,13 @@
 - name: Check that a board has raftpi
   ansible.builtin.assert:
     that: ansible_play_hosts | map('extract', hostvars, ['_raftpi_unit', 'stat', 'exists']) is any
-    fail_msg: No board has raftpi. Install it with site.yml first. Nothing was changed
+    fail_msg: No board has raftpi. Install it with `make boards` first. Nothing was changed
     quiet: true
   run_once: true
 
 - name: Print that the board has no raftpi
   ansible.builtin.debug:
-    msg: "{{ inventory_hostname }} has no raftpi, and is left out. Run add.yml afterwards"
+    msg: "{{ inventory_hostname }} has no raftpi, and is left out. Run `make boards` (or the playbook add.yml) afterwards"
   when: not _raftpi_unit.stat.exists
 
 - name: Leave out the boards without raftpi

@@ -37,7 +37,7 @@
 - name: Check that there is data
   ansible.builtin.assert:
     that: raftpi_recovery_state.state != "empty"
-    fail_msg: No board has data that can be read. If there is a backup, use restore.yml
+    fail_msg: No board has data that can be read. If there is a backup, use `make boards-restore`
     quiet: true
   run_once: true
 
@@ -52,7 +52,7 @@
 
 - name: Print that there is no need for a new cluster
   ansible.builtin.debug:
-    msg: "Nothing was changed. Most boards have their data, so nothing is lost: start them with start.yml"
+    msg: "Nothing was changed. Most boards have their data, so nothing is lost: start them with `make boards-start`"
   when: raftpi_recovery_state.state == "stopped"
   run_once: true
 
@@ -61,8 +61,8 @@
     msg: >-
       Nothing was changed. If {{ raftpi_recovery_state.lost | join(' or ') }} can still start, start them, and nothing is lost. If
       not, make a new cluster from the data of {{ raftpi_recovery_state.best.name }}. What the others confirmed later is lost, and
-      they must stay off: ansible-playbook recover.yml -e raftpi_lost={{ raftpi_recovery_state.lost | join(',') }}{{
-      ' -e raftpi_before_failed_entry=true' if raftpi_before_failed_entry | bool else '' }}
+      they must stay off: make boards-recover raftpi_lost={{ raftpi_recovery_state.lost | join(',') }}{{
+      ' raftpi_before_failed_entry=true' if raftpi_before_failed_entry | bool else '' }}
   when: raftpi_recovery_state.state == "lost" and raftpi_unconfirmed_lost_names != []
   run_once: true
 

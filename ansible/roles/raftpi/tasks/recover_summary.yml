@@ -3,7 +3,7 @@
   ansible.builtin.debug:
     msg: >-
       The cluster works without {{ raftpi_missing_names | join(' and ') }}. Does a lost board work again, or have a new SD card?
-      Switch it on and run add.yml. Delete the others from the inventory
+      Switch it on, delete the others from the inventory, and run `make boards` (or the playbook add.yml)
   vars:
     raftpi_non_members: "{{ raftpi_members | rejectattr('id', 'in', raftpi_cluster.members | map(attribute='id')) }}"
     raftpi_missing_names: "{{ raftpi_non_members | rejectattr('host', 'in', ansible_play_hosts) | map(attribute='name') | list }}"

@@ -10,5 +10,5 @@
   ansible.builtin.debug:
     msg: >-
       raftpi is stopped on {{ ansible_play_hosts | join(', ') }}, and the LEDs are red. To start it again, run
-      ansible-playbook start.yml or restart the board.
+      `make boards-start` or restart the board.
   run_once: true

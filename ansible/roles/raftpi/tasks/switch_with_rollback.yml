@@ -102,6 +102,6 @@
             The boards after it were not changed.
           - >-
             To go on, repair the cause and run the playbook again. To go back on all boards, run it with the old release:
-            ansible-playbook upgrade.yml -e raftpi_wheel=FILE
+            make boards raftpi_wheel=FILE
       vars:
         raftpi_failure_reason: "{{ ansible_failed_result.msg | default('see the journal') }}"

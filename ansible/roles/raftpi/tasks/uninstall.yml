@@ -25,7 +25,7 @@
         that: raftpi_selected_board.id not in raftpi_cluster.members | map(attribute='id')
         fail_msg: >-
           {{ raftpi_selected_board.name }} is still a member of the cluster. Remove it first:
-          ansible-playbook remove.yml -e raftpi_board={{ raftpi_selected_board.name }}
+          make boards-remove raftpi_board={{ raftpi_selected_board.name }}
         quiet: true
       run_once: true
 
