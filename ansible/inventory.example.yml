@@ -1,15 +1,7 @@
 ---
 # The boards and their settings. `make boards` writes a short inventory.yml for you. Or copy this file
-# to inventory.yml, and change the addresses and the user name. Then run in this directory:
-#
-#   ../.venv-ansible/bin/ansible-playbook site.yml          install everything, or apply changes
-#   ../.venv-ansible/bin/ansible-playbook upgrade.yml       install a new release, or go back
-#   ../.venv-ansible/bin/ansible-playbook status.yml        print a table of the cluster
-#   ../.venv-ansible/bin/ansible-playbook demo.yml          test the failover step by step
-#   ../.venv-ansible/bin/ansible-playbook stop.yml          stop raftpi (--limit zero1: on one board)
-#   ../.venv-ansible/bin/ansible-playbook start.yml         start it again
-#
-# To create ../.venv-ansible, run `make ansible-environment` in the parent directory.
+# to inventory.yml, and change the addresses and the user name. Then run `make boards` in the parent
+# directory. docs/OPERATIONS.md has the other commands, and HARDWARE_SETUP.md those for plain Ansible.
 raftpi:
   hosts:
     # A Pi 4 with a network cable. This name is also the name of the board in the cluster.
@@ -51,7 +43,7 @@ raftpi:
 
     # Use wifi if at least one board has Wi-Fi: a silent leader is replaced after up to 3 s. Use
     # wired (0.3 s) if all boards have cables, and slow (6 s) for a bad network. To change it
-    # later, edit it and run site.yml.
+    # later, edit it and run `make boards`.
     raftpi_timing: wifi
 
     # The router, for boards with a fixed address.

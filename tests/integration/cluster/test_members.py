@@ -70,7 +70,12 @@ def test_a_removed_member_reports_it_and_the_others_continue(
     with Client(three.endpoints()) as client:
         client.put("after", "1")
         begin_anew(three, gone)
-        capsys.readouterr()
+
+        def advises_to_add() -> bool:
+            code = raftpi(three, "status", "--check")
+            return "no member yet" in capsys.readouterr().out and code != 0
+
+        wait_until(advises_to_add, "the check names the new node")
         add = ("member", "add", f"pi{gone}", "--learner")
         wait_until(lambda: raftpi(three, *add) == 0, "it is heard of")
         assert f"learners: pi{gone}" in capsys.readouterr().out

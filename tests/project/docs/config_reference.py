@@ -95,7 +95,7 @@ warning.
 
 ## Apply a change
 
-With Ansible, change the inventory and run the playbook again. If you edit the file yourself, \
+With Ansible, change the inventory and run `make boards`. If you edit the file yourself, \
 reload or restart the service that reads the setting:
 
 | what you changed | what to run |

@@ -35,8 +35,13 @@ BOARD_PATH = re.compile(r"/(?:etc|opt|var/lib|run|boot)/[\w./-]*\w")
 REPOSITORY_PATH = re.compile(r"\b(?:ansible|scripts|docs|systemd|raftpi|tests)/[\w./-]+\.\w+")
 SHIPPED = ("raftpi", "ansible", "systemd", "deploy", "examples")
 # Files that the reader creates or copies.
-READERS_FILES = {"inventory.yml", "prometheus.yml", "alerts.yml"}
+READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml"}
 READERS_PATHS = {
+    "ansible/inventory.yml",
+    "ansible/inventory.draft.yml",
+    "ansible/known-access.txt",
+    "ansible/playbook.log",
+    "ansible/web-tokens.toml",
     "/boot/firmware/cmdline.txt",
     "/etc/fstab",
     "/etc/prometheus/raftpi.token",
@@ -129,7 +134,11 @@ def test_every_make_target_exists() -> None:
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
     for words in commands("make"):
         for target in (word for word in words if "=" not in word):
-            assert re.search(rf"^{re.escape(target)}:", makefile, re.MULTILINE), target
+            rule = target
+            if target.startswith("boards-"):
+                rule, name = "boards-%", target.removeprefix("boards-")
+                assert name == "NAME" or (ROOT / f"ansible/{name}.yml").exists(), target
+            assert re.search(rf"^{re.escape(rule)}:", makefile, re.MULTILINE), target
 
 
 def test_every_playbook_exists() -> None:
@@ -168,7 +177,7 @@ def test_every_path_on_a_board_is_used_by_something_shipped() -> None:
 
 def test_every_path_in_the_repository_exists() -> None:
     text = BOARD_PATH.sub("", LINK.sub("", TEXT)).replace("~/.config/raftpi/", "")
-    named = set(REPOSITORY_PATH.findall(text))
+    named = set(REPOSITORY_PATH.findall(text)) - READERS_PATHS
     assert "ansible/roles/raftpi/files/raftpi" not in named  # it has no ending
     assert {path for path in named if not (ROOT / path).exists()} == set()
 
