@@ -20,6 +20,11 @@
     - name: Check the rights of keys
       ansible.builtin.import_tasks: check_rights.yml
 
+    - name: Save which keys are removed
+      ansible.builtin.import_tasks: save_inventory.yml
+      vars:
+        raftpi_given_settings: null # this playbook applies none
+
     - name: Take rights away
       ansible.builtin.import_tasks: install_rights.yml
 

@@ -35,6 +35,9 @@
 - name: Configure notifications
   ansible.builtin.import_tasks: configure_notifications.yml
 
+- name: Save a copy of the inventory
+  ansible.builtin.import_tasks: save_inventory.yml
+
 - name: Take rights away, and copy the tokens
   ansible.builtin.import_tasks: install_rights.yml
 

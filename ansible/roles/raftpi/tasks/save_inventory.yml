@@ -1,0 +1,36 @@
+---
+# This comes before keys and tokens are deleted, so that an interrupted run cannot forget them.
+# The settings include the destinations of notifications, which are secrets.
+- name: Read the copy of the inventory
+  ansible.builtin.slurp:
+    src: /etc/raftpi/inventory.json
+  register: raftpi_record_file
+  failed_when: false
+  no_log: true
+
+- name: Determine what this board adds to the copy
+  ansible.builtin.set_fact:
+    raftpi_record_part:
+      id: "{{ raftpi_own_member.id }}"
+      member_ids: "{{ raftpi_survey.settings.member | default([]) | map(attribute='id') }}"
+      old: "{{ raftpi_record_file.content | default('') | raftpi_read_record }}"
+      settings: "{{ raftpi_given_settings }}"
+      had_access: >-
+        {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
+        + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
+      has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') }}"
+  no_log: true
+
+- name: Save a copy of the inventory
+  ansible.builtin.copy:
+    content: "{{ raftpi_new_record | to_nice_json(sort_keys=false) }}\n"
+    dest: /etc/raftpi/inventory.json
+    owner: root
+    group: root
+    mode: "0600"
+  vars:
+    raftpi_new_record: >-
+      {{ ansible_play_hosts | map('extract', hostvars) | selectattr('raftpi_record_part', 'defined')
+      | map(attribute='raftpi_record_part') | raftpi_record }}
+  diff: false
+  when: raftpi_new_record | to_json != raftpi_record_part.old | to_json
