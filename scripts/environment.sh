@@ -72,11 +72,39 @@ is_usable() {
     [ "$("$PYTHON" -c "$base" 2>/dev/null)" = "$("$venv/bin/python" -c "$base")" ]
 }
 
+install_packages() {
+    case $extra in
+        demo) extras=demo ;;
+        firmware) extras=demo,firmware ;;
+        test) extras=demo,firmware,test ;;
+        wheel) extras=wheel ;;
+        boards) extras=wheel,boards ;;
+    esac
+    # From 70.1 on, setuptools builds a wheel without other packages.
+    case $extra in
+        wheel) set -- 'setuptools>=70.1' ;;
+        boards) set -- 'setuptools>=70.1' 'ansible-core>=2.19' -e '.[demo]' ;;
+        test) set -- -c constraints.txt -e ".[$extras]" ;;
+        *) set -- -e ".[$extras]" ;;
+    esac
+    "$venv/bin/python" -m pip -qq --disable-pip-version-check install "$@" || return
+    printf '%s\n' "$PWD" >"$venv/place"
+    IFS=,
+    for included in $extras; do recipe "$included" >"$venv/stamp-$included"; done
+}
+
 # The owner's command `raftpi` is a link into this environment, so it must not get smaller.
 if [ "$extra" = wheel ] && [ -f "$venv/stamp-boards" ]; then extra=boards; fi
 
 stamp=$venv/stamp-$extra
 if is_usable && [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(recipe "$extra")" ]; then
+    exit 0
+fi
+
+# For the same reason it is updated in place. Without internet, the installed packages may be enough.
+if [ "$extra" = boards ] && is_usable && [ -f "$stamp" ]; then
+    say "Updating $venv"
+    install_packages || say "WARNING: $venv could not be updated. Going on with its present packages."
     exit 0
 fi
 
@@ -102,21 +130,4 @@ if [ -e "$venv" ] && [ ! -f "$venv/pyvenv.cfg" ]; then
 fi
 rm -rf "$venv"
 "$python" -m venv "$venv"
-case $extra in
-    demo) extras=demo ;;
-    firmware) extras=demo,firmware ;;
-    test) extras=demo,firmware,test ;;
-    wheel) extras=wheel ;;
-    boards) extras=wheel,boards ;;
-esac
-# From 70.1 on, setuptools builds a wheel without other packages.
-case $extra in
-    wheel) set -- 'setuptools>=70.1' ;;
-    boards) set -- 'setuptools>=70.1' 'ansible-core>=2.19' -e '.[demo]' ;;
-    test) set -- -c constraints.txt -e ".[$extras]" ;;
-    *) set -- -e ".[$extras]" ;;
-esac
-"$venv/bin/python" -m pip -qq --disable-pip-version-check install "$@"
-printf '%s\n' "$PWD" >"$venv/place"
-IFS=,
-for included in $extras; do recipe "$included" >"$venv/stamp-$included"; done
+install_packages
