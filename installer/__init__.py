@@ -1,4 +1,4 @@
-"""`make boards`: check the boards, write an inventory, run site.yml, and give this computer access.
+"""`make boards`: compare the boards with what is wanted, and run the playbooks that are needed.
 
-Only Ansible connects to the boards, and only site.yml changes them.
+Only Ansible connects to the boards, and only the playbooks in ansible/ change them.
 """

@@ -24,6 +24,7 @@ class Board:
     key_file: str = ""
     login_error: str = ""
     sudo_error: str = ""
+    needs_sudo_password: bool = False
     is_busy: bool = False
 
     @property
@@ -36,12 +37,23 @@ class Board:
         return "Permission denied" in self.login_error
 
     @property
-    def needs_sudo_password(self) -> bool:
-        return "Missing sudo password" in self.sudo_error or "is required" in self.sudo_error
+    def has_new_host_key(self) -> bool:
+        return "IDENTIFICATION HAS CHANGED" in self.login_error
+
+    @property
+    def is_silent(self) -> bool:
+        return bool(self.login_error) and not self.refuses_key and not self.has_new_host_key
+
+    @property
+    def is_installed(self) -> bool:
+        return "installed" in self.facts
 
 
-def from_result(result: Mapping[str, Any]) -> Board:
-    """Return the board of one entry in the report of probe.yml."""
+def from_result(result: Mapping[str, Any], *, has_password: bool = False) -> Board:
+    """Return the board of one entry in the report of probe.yml.
+
+    OpenSSH has no translations, but sudo has. So only its exit code says that it needs a password.
+    """
     login, sudo = result["login"], result["sudo"]
     login_error = _error(login)
     output = "" if login_error else login["stdout"]
@@ -55,6 +67,7 @@ def from_result(result: Mapping[str, Any]) -> Board:
         facts=facts,
         login_error=login_error,
         sudo_error="" if login_error else _error(sudo),
+        needs_sudo_password="sudo" in facts and bool(_error(sudo)) and not has_password,
         is_busy="first_boot" in facts or bool(APT_LOCK.search(sudo.get("stdout", ""))),
     )
 

@@ -1,5 +1,6 @@
 """Find all problems that would stop the installation, each with its remedy."""
 
+import re
 import shlex
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
@@ -17,35 +18,45 @@ CLOCK_AHEAD_LIMIT_S = 86_400
 Problem = tuple[str, str]
 
 
-def problems(boards: Sequence[Board], now_s: float, *, has_inventory: bool) -> list[str]:
+def problems(boards: Sequence[Board], now_s: float) -> list[str]:
     """Return a text for each problem. `now_s` is the Unix time of this computer."""
     reached = [board for board in boards if not board.login_error]
-    texts = []
-    for board in boards:
-        if board.login_error:
-            found = [_login_problem(board)]
-        else:
-            found = [
-                *_sudo_problems(board),
-                *_system_problems(board, now_s, has_inventory=has_inventory),
-                *_name_problems(board, reached),
-            ]
-        texts += [f"{board.host}: {what}\n    {remedy}" for what, remedy in found]
-    return texts
+    return login_problems(boards) + [
+        _text(board, problem)
+        for board in reached
+        for problem in (*_system_problems(board, now_s), *_name_problems(board, reached))
+    ]
+
+
+def login_problems(boards: Sequence[Board]) -> list[str]:
+    """Return a text for each board on which ssh or sudo fails."""
+    return [
+        _text(board, problem)
+        for board in boards
+        for problem in ([_login_problem(board)] if board.login_error else _sudo_problems(board))
+    ]
+
+
+def _text(board: Board, problem: Problem) -> str:
+    return f"{board.host}: {problem[0]}\n    {problem[1]}"
 
 
 def _login_problem(board: Board) -> Problem:
-    if "IDENTIFICATION HAS CHANGED" in board.login_error:
+    if board.has_new_host_key:
+        # With another port, or an alias in ~/.ssh/config, the key is stored under another name.
+        stored = re.search(r"(?i)host key for (\S+) has changed", board.login_error)
+        name = shlex.quote(stored[1] if stored else board.host)
         return (
             "its host key has changed, so it may be another machine.",
-            f"Only if you have written its SD card again, run: ssh-keygen -R {board.host}",
+            f"Only if you have written its SD card again, run: ssh-keygen -R {name}",
         )
     reason = board.login_error.splitlines()[-1].rpartition("via ssh: ")[2].rstrip(".")
-    if not board.refuses_key:
+    if board.is_silent:
         return (
             f"it is not reachable ({reason}).",
             "Check its name, power and network, and that SSH is on. The first boot takes some "
-            "minutes. If the name is not found, use the IP address that your router shows.",
+            "minutes. If the name is not found, use the IP address that your router shows. On "
+            "macOS, allow your terminal under Privacy & Security > Local Network.",
         )
     if keys := locked_keys(board):
         return (
@@ -70,7 +81,7 @@ def _sudo_problems(board: Board) -> Iterator[Problem]:
         )
 
 
-def _system_problems(board: Board, now_s: float, *, has_inventory: bool) -> Iterator[Problem]:
+def _system_problems(board: Board, now_s: float) -> Iterator[Problem]:
     python = board.facts["python"]
     if not python or tuple(map(int, python.split("."))) < OLDEST_PYTHON:
         yield (
@@ -78,16 +89,9 @@ def _system_problems(board: Board, now_s: float, *, has_inventory: bool) -> Iter
             f"raftpi needs {'.'.join(map(str, OLDEST_PYTHON))} or newer.",
             "Write the current Raspberry Pi OS Lite to its SD card.",
         )
-    is_installed = "installed" in board.facts
-    if is_installed and not has_inventory:
-        yield (
-            "raftpi is already installed. A new inventory would replace its settings and clients.",
-            "Copy the inventory of its cluster to ansible/inventory.yml, or write its SD card "
-            "again.",
-        )
     time_s = int(board.facts["time_s"])
     # An installed board has its packages, and may run without the internet and its time.
-    if not is_installed and not -CLOCK_BEHIND_LIMIT_S < time_s - now_s < CLOCK_AHEAD_LIMIT_S:
+    if not board.is_installed and not -CLOCK_BEHIND_LIMIT_S < time_s - now_s < CLOCK_AHEAD_LIMIT_S:
         yield (
             f"its clock says {_date(time_s)}, but this computer's says {_date(now_s)}. With a "
             "wrong clock, apt refuses the package lists.",

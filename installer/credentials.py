@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from installer import paths
 from raftpi.client.find_cluster import DEFAULT_KEY
 from raftpi.system.durable_file import replace_file
 from raftpi.transport.keys import make_key_pair, read_key, write_key
@@ -24,26 +25,32 @@ def token_path() -> Path:
     return key_path().with_name("token")
 
 
-def ensure_key() -> str:
-    """Create the key if there is none, and return its public part. Raises KeyProblem, OSError."""
+def public_key() -> str:
+    """Return that of this computer, or "" if it has none. Raises KeyProblem."""
+    return read_key(key_path(), group_may_read=True).public if key_path().exists() else ""
+
+
+def new_client(name: str = CLIENT_NAME) -> dict[str, str]:
+    """Return an entry for raftpi_clients. Creates a missing key. Raises KeyProblem, OSError."""
     key_path().parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not key_path().exists():
         write_key(key_path(), make_key_pair())
-    return _public_key()
+    return {"name": name, "role": "admin", "public": public_key()}
 
 
-def create_token(playbooks: Path) -> str:
-    """Create a token, and return the name of the new file in `playbooks` that has its hash.
+def free_tokens_path(text: str = "") -> Path:
+    """Return the path for a token file that is missing, or has this text already.
 
-    An existing file is left alone: the tokens of another cluster must not open this one. Raises
-    KeyProblem and OSError.
+    Any other file is left alone: the tokens of another cluster must not open this one.
     """
     numbered = (f"web-tokens-{number}.toml" for number in itertools.count(2))
-    names = itertools.chain(["web-tokens.toml"], numbered)
-    name = next(one for one in names if not (playbooks / one).exists())
-    token = add_token(playbooks / name, CLIENT_NAME, ADMIN)
-    _save(token_path(), f"{token}\n".encode())
-    return name
+    files = (paths.PLAYBOOKS / name for name in itertools.chain(["web-tokens.toml"], numbered))
+    return next(one for one in files if not one.exists() or one.read_bytes() == text.encode())
+
+
+def create_token(hashes: Path, name: str = CLIENT_NAME) -> None:
+    """Create a token, and add it to a token file. Raises KeyProblem and OSError."""
+    save(token_path(), f"{add_token(hashes, name, ADMIN)}\n".encode())
 
 
 def use_cluster(trusted: bytes, rights: bytes = b"") -> bool:
@@ -52,34 +59,31 @@ def use_cluster(trusted: bytes, rights: bytes = b"") -> bool:
     Returns whether it does. A limited key is in `rights`, the content of rights.toml.
     Raises KeyProblem and OSError.
     """
-    if not key_path().exists() or _public_key().encode() not in trusted + rights:
+    if not key_path().exists() or public_key().encode() not in trusted + rights:
         return False
-    _save(key_path().with_name("trusted.toml"), trusted)
+    save(key_path().with_name("trusted.toml"), trusted)
     return True
 
 
-def contact_cluster() -> str:
-    """Run `raftpi status` with the key, which stores the addresses of the boards beside it.
+def check_cluster() -> tuple[bool, str]:
+    """Run `raftpi status --check` with the key, which stores the addresses of the boards beside it.
 
-    Returns what it has printed if it fails, and otherwise "".
+    Returns whether the cluster is healthy, and what the command has printed.
     """
+    words = ["status", "--check", "--timeout", str(CONTACT_TIMEOUT_S)]
     # These variables may name another cluster.
     others = {name: value for name, value in os.environ.items() if not name.startswith("RAFTPI_")}
     done = subprocess.run(
-        [sys.executable, "-m", "raftpi", "status", "--timeout", str(CONTACT_TIMEOUT_S)],
+        [sys.executable, "-m", "raftpi", *words],
         env=others | {"RAFTPI_KEY": str(key_path())},
         capture_output=True,
         text=True,
         check=False,
     )
-    return done.stdout + done.stderr if done.returncode else ""
+    return done.returncode == 0, (done.stdout + done.stderr).strip()
 
 
-def _public_key() -> str:
-    return read_key(key_path(), group_may_read=True).public
-
-
-def _save(path: Path, data: bytes) -> None:
+def save(path: Path, data: bytes) -> None:
     """Write a private file. Other content is kept, because it may belong to another cluster."""
     if path.exists():
         earlier = path.read_bytes()

@@ -1,44 +1,65 @@
 """The inventory for the boards that the owner has named."""
 
-import json
+import itertools
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
+from installer import paths, yaml_text
 from installer.board import Board
-from installer.credentials import CLIENT_NAME
+from installer.state import Table
 from raftpi.errors import UsageError
+from raftpi.system.durable_file import replace_file
 
 USAGE = "Name the boards like this: make boards BOARDS='pi4.local zero1.local anna@zero2.local'"
 TARGET = re.compile(r"(?:(\w[\w.-]*)@)?(\w[\w.-]*)", re.ASCII)
 NAME = re.compile(r"[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 RESERVED_NAMES = {"all", "ungrouped", "localhost", "raftpi"}
-YAML_WORDS = {"yes", "no", "on", "off", "true", "false", "null"}
 # From slow to fast, as in /proc/device-tree/model. "Pi 4" also finds the Pi 400.
 MODELS = ("Pi 2", "Zero 2", "(Pi|Module) 3", "(Pi|Module) 4", "(Pi|Module) 5")
 
-TEMPLATE = """\
+HEAD = """\
 ---
 # Your boards and their settings. Edit this file, and run `make boards` to apply the changes.
 # inventory.example.yml shows more settings. Never change the raftpi_id of a board.
 raftpi:
-  hosts:
-{hosts}
-  vars:
-{user}    raftpi_timing: {timing}
-    # The status LED: GPIO numbers, and the common leg (cathode or anode).
-    raftpi_lamp_settings: {{red: 17, green: 27, blue: 22, common: cathode}}
-    # The dashboard. Everyone needs a token for it.
-    raftpi_web: true
-    raftpi_web_listen: 0.0.0.0:8000
-    raftpi_web_tokens: {tokens}
-    # A copy of all keys on each board, every night.
-    raftpi_backup: /var/lib/raftpi-backup
-    # A message when the cluster has a problem: see docs/MONITORING.md.
-    # raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC
-    # Other computers that may use the cluster, with their public keys.
-    raftpi_clients:
-      - {{name: {client}, role: admin, public: !unsafe "{public_key}"}}
-"""
+  hosts:"""
+FIRST_SETTINGS = {
+    "raftpi_lamp_settings": {"red": 17, "green": 27, "blue": 22, "common": "cathode"},
+    "raftpi_web": True,
+    "raftpi_web_listen": "0.0.0.0:8000",
+    "raftpi_backup": "/var/lib/raftpi-backup",
+}
+COMMENTS = {
+    "raftpi_priority": "The board with the highest priority leads.",
+    "raftpi_lamp": "Whether it has a status LED, which needs GPIO pins.",
+    "raftpi_lamp_settings": "The status LED: GPIO numbers, and the common leg (cathode or anode).",
+    "raftpi_web": "The dashboard.",
+    "raftpi_backup": "A copy of all keys on each board, every night.",
+    "raftpi_web_tokens": "Who may use the dashboard.",
+}
+NOTIFY = [
+    "# A message when the cluster has a problem: see docs/MONITORING.md.",
+    "# raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC",
+]
+# These stay under their hosts also if all have the same value, because a new board may differ.
+OF_HOSTS = re.compile("ansible_host|raftpi_(id|address|static_address|priority|lamp|strip)")
+
+
+def exists() -> bool:
+    return paths.INVENTORY.exists() or paths.INVENTORY.is_symlink()
+
+
+def read() -> str:
+    return paths.INVENTORY.read_bytes().decode(errors="surrogateescape")
+
+
+def write(content: str) -> None:
+    """Create or replace the inventory. A new one is private, because it may get secret URLs."""
+    path = paths.INVENTORY.resolve()
+    mode = path.stat().st_mode & 0o777 if path.exists() else 0o600
+    replace_file(path, content.encode(errors="surrogateescape"), mode=mode)
+    print(f"Wrote {paths.INVENTORY}.", flush=True)
 
 
 def parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
@@ -52,48 +73,74 @@ def parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
     return targets
 
 
-def probe_text(targets: Sequence[tuple[str, str]]) -> str:
-    """Return an inventory that is just enough to log in."""
-    hosts = {
-        f"board{number}": {"ansible_host": host} | ({"ansible_user": user} if user else {})
+def probe_hosts(targets: Sequence[tuple[str, str]]) -> dict[str, Table]:
+    """Return hosts with just enough to log in. No valid name of a board ends like theirs."""
+    return {
+        f"{host}_{number}_": {"ansible_host": host} | ({"ansible_user": user} if user else {})
         for number, (user, host) in enumerate(targets, 1)
     }
-    return json.dumps({"raftpi": {"hosts": hosts}})
 
 
-def are_same(targets: Sequence[tuple[str, str]], boards: Sequence[Board]) -> bool:
-    """Return whether the targets name exactly the boards of an inventory, in any order."""
-    named = {
-        board.name
-        for board in boards
-        for user, host in targets
-        if host in (board.host, board.name) and user in ("", board.user or board.facts.get("user"))
-    }
-    return len(named) == len(boards) == len(targets)
-
-
-def text(boards: Sequence[Board], public_key: str, tokens_name: str) -> str:
-    """Return inventory.yml for a new cluster. `public_key` is that of this computer."""
-    has_one_user = len({board.facts["user"] for board in boards}) == 1
+def first_hosts(boards: Sequence[Board]) -> dict[str, Table]:
+    """Return all variables of the boards of a new cluster, by name."""
     speeds = [_speed(board) for board in boards]
-    hosts = []
+    timing = {"raftpi_timing": "wifi" if any("wifi" in one.facts for one in boards) else "wired"}
+    hosts: dict[str, Table] = {}
     for number, (name, board) in enumerate(zip(_names(boards), boards, strict=True), 1):
-        lines = [f"ansible_host: {_scalar(board.host)}", f"raftpi_id: {number}"]
-        if not has_one_user:
-            lines += _user_lines(board)
-        if _speed(board) == max(speeds) > min(speeds):
-            lines.append("raftpi_priority: 10  # the fastest model leads")
-        if "gpio" not in board.facts:
-            lines.append("raftpi_lamp: false  # it has no GPIO pins")
-        hosts += [f"    {_scalar(name)}:", *(f"      {line}" for line in lines)]
-    return TEMPLATE.format(
-        hosts="\n".join(hosts),
-        user="".join(f"    {line}\n" for line in _user_lines(boards[0])) if has_one_user else "",
-        timing="wifi" if any("wifi" in board.facts for board in boards) else "wired",
-        tokens=tokens_name,
-        client=CLIENT_NAME,
-        public_key=public_key,
-    )
+        priority = {"raftpi_priority": 10} if _speed(board) == max(speeds) > min(speeds) else {}
+        hosts[name] = host(board, number, with_user=True) | priority | timing | FIRST_SETTINGS
+    return hosts
+
+
+def host(board: Board, number: int, *, with_user: bool) -> dict[str, Any]:
+    """Return the variables that a new board needs for itself."""
+    found: dict[str, Any] = {"ansible_host": board.host, "raftpi_id": number}
+    if with_user:
+        found |= {"ansible_user": board.facts["user"], "raftpi_people": [board.facts["user"]]}
+    return found if "gpio" in board.facts else found | {"raftpi_lamp": False}
+
+
+def text(hosts: Mapping[str, Table], clients: Sequence[Table], tokens_name: str) -> str:
+    """Return inventory.yml. What all hosts have in common stands once, under `vars`."""
+    first, *others = hosts.values()
+    common = {
+        name: value
+        for name, value in first.items()
+        if not OF_HOSTS.fullmatch(name) and all((name, value) in one.items() for one in others)
+    }
+    own = [
+        line
+        for name, variables in hosts.items()
+        for line in host_lines(name, {k: v for k, v in variables.items() if k not in common})
+    ]
+    shared = [
+        *_lines(common | ({"raftpi_web_tokens": tokens_name} if tokens_name else {})),
+        *([] if "raftpi_notify_url" in first else NOTIFY),
+        "# Other computers that may use the cluster, with their public keys.",
+        "raftpi_clients:",
+        *(f"  - {yaml_text.value(client)}" for client in clients),
+    ]
+    lines = [HEAD, *yaml_text.indented(own, 4), "  vars:", *yaml_text.indented(shared, 4)]
+    return "\n".join([*lines, ""])
+
+
+def host_lines(name: str, variables: Table) -> list[str]:
+    return [f"{yaml_text.value(name)}:", *yaml_text.indented(_lines(variables))]
+
+
+def free_name(board: Board, number: int, taken: set[str]) -> str:
+    """Return the name that the owner has typed, or the board's own, or a numbered one."""
+    own = [one.partition(".")[0] for one in (board.host, board.facts["hostname"])]
+    names = itertools.chain(own, (f"pi{one}" for one in itertools.count(number)))
+    used = RESERVED_NAMES | {name.lower() for name in taken}
+    return next(name for name in names if NAME.fullmatch(name) and name.lower() not in used)
+
+
+def _lines(variables: Table) -> list[str]:
+    found = []
+    for name, line in zip(variables, yaml_text.lines(variables), strict=True):
+        found += [f"# {COMMENTS[name]}", line] if name in COMMENTS else [line]
+    return found
 
 
 def _names(boards: Sequence[Board]) -> list[str]:
@@ -105,17 +152,6 @@ def _names(boards: Sequence[Board]) -> list[str]:
     return [f"pi{number}" for number in range(1, len(boards) + 1)]
 
 
-def _user_lines(board: Board) -> list[str]:
-    user = _scalar(board.facts["user"])
-    return [f"ansible_user: {user}", f"raftpi_people: [{user}]"]
-
-
 def _speed(board: Board) -> int:
     model = board.facts.get("model", "")
     return next((rank for rank, name in enumerate(MODELS, 1) if re.search(name, model)), 0)
-
-
-def _scalar(value: str) -> str:
-    """Return a text as YAML, with quotes only where it could be read as something else."""
-    is_plain = re.fullmatch(r"[A-Za-z][\w.-]*|\d+(\.\d+){3}", value)
-    return value if is_plain and value.lower() not in YAML_WORDS else json.dumps(value)

@@ -6,13 +6,11 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from installer import credentials
+from installer import credentials, plan
+from installer.state import State, current
 
-NO_ACCESS = """\
-The inventory does not list a key of this computer, and none was added. To add one, run:
-    mkdir -p ~/.config/raftpi
-    raftpi keys new ~/.config/raftpi/client.key
-Add the printed text to raftpi_clients in ansible/inventory.yml, and run `make boards` again."""
+COMMAND = Path(sys.executable).with_name("raftpi")
+NO_ACCESS = "The inventory lists no key of this computer. To add one: make boards YES=1"
 COMMANDS = """\
 Next, type:
     raftpi status                   # in any directory
@@ -25,29 +23,50 @@ def link_command() -> str:
 
     Returns the line of shell that is still needed so that `raftpi` is this clone's, or "".
     """
-    command = Path(sys.executable).with_name("raftpi")
     link = Path.home() / ".local/bin/raftpi"
     if not link.exists():
         link.parent.mkdir(parents=True, exist_ok=True)
         link.unlink(missing_ok=True)  # a link into a deleted clone
-        link.symlink_to(command)
+        link.symlink_to(COMMAND)
     found = shutil.which("raftpi")
-    if found and command.samefile(found):
+    if found and COMMAND.samefile(found):
         return ""
-    directory = "~/.local/bin" if command.samefile(link) else shlex.quote(str(command.parent))
+    directory = "~/.local/bin" if COMMAND.samefile(link) else shlex.quote(str(COMMAND.parent))
     return f'export PATH={directory}:"$PATH"'
 
 
-def text(dashboards: Sequence[str], path_line: str, *, has_access: bool) -> str:
-    """Return the last lines of a successful run."""
-    parts = ["The cluster runs. To change it, edit ansible/inventory.yml and run `make boards`."]
-    if dashboards:
+def use_cluster(states: Sequence[State]) -> bool:
+    """Give this computer the keys and addresses of the boards. Return whether they accept it."""
+    return any(
+        credentials.use_cluster(one.text("trusted.toml").encode(), one.text("rights.toml").encode())
+        for one in current(states)[:1]
+    )
+
+
+def report(states: Sequence[State], advice: str) -> str:
+    """Let this computer use the cluster, and return the last lines of `make boards`."""
+    source, has_access = (current(states) or states)[0], use_cluster(states)
+    parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
+    if dashboards := [member["web"] for member in source.members if "web" in member]:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
         if has_access and credentials.token_path().exists():
             parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"
-    if path_line:
+    if path_line := link_command():
         parts.append(
             "So that your shell finds raftpi, type this line, and add it to ~/.bashrc or "
             f"~/.zshrc:\n    {path_line}"
         )
-    return "\n\n".join([*parts, COMMANDS if has_access else NO_ACCESS])
+    left = plan.left_to_do(states)
+    is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
+    if not has_access:
+        left.append(NO_ACCESS)
+    elif is_healthy and not left:
+        parts.append(COMMANDS)
+    # This computer may be unable to reach a cluster that works.
+    on_board = source.text("verdict").strip()
+    if not is_healthy and on_board.splitlines()[:1] not in ([], verdict.splitlines()[:1]):
+        parts.append(f"`raftpi status --check` on {source.wanted.name}:\n{on_board}")
+    parts.append(verdict and f"`raftpi status --check` on this computer:\n{verdict}")
+    if left:
+        parts.append("\n    ".join(["Left to do:", *left]))
+    return "\n\n".join(filter(None, parts))

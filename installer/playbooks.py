@@ -1,62 +1,142 @@
 """Run ansible-playbook."""
 
 import json
+import locale
 import os
 import subprocess
 import sys
 import tempfile
+import threading
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import IO, Any
 
+from installer import paths
 from installer.board import Board, from_result
+from installer.state import State, from_description
 from raftpi.errors import UsageError
 
-HERE = Path(__file__).resolve().parent
-DIRECTORY = HERE.parent / "ansible"
+QUIET = {"RAFTPI_ONLY_FAILURES": "1"}
+# The user's own, then one that Linux has, then one that macOS has.
+LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
 
 
-def probe(inventory: Path, sudo_password: str) -> list[Board]:
-    """Look at all boards at the same time. Raises UsageError if the inventory is invalid."""
-    with tempfile.TemporaryDirectory() as directory:
-        report = Path(directory, "report.json")
-        words = [str(HERE / "probe.yml"), "-e", json.dumps({"report": str(report)})]
-        _, output = _run(words, inventory, sudo_password, is_quiet=True)
-        if not report.exists():
-            raise UsageError(f"{output}\nAnsible cannot use {inventory}, for the reason above.")
-        return [from_result(result) for result in json.loads(report.read_bytes())]
+@dataclass
+class Ansible:
+    """What all runs of one command share. Each method raises UsageError if its playbook fails."""
+
+    variables: Mapping[str, str]
+    inventories: Sequence[Path] = ()
+    sudo_password: str = field(default="", repr=False)
+
+    def probe(self) -> list[Board]:
+        """Try to log in to all boards at the same time."""
+        results = self._report("probe.yml")
+        return [from_result(one, has_password=bool(self.sudo_password)) for one in results]
+
+    def describe(self, boards: Sequence[Board], *, with_verdict: bool = False) -> list[State]:
+        """Return what these boards have, and what the inventory wants of them."""
+        by_name = {board.name: board for board in boards}
+        words = ["--limit", ",".join([*by_name, "localhost"])]
+        results = self._report("describe.yml", *words, *_extra(raftpi_with_verdict=with_verdict))
+        return [from_description(by_name[one["host"]], one) for one in results]
+
+    def preview(self, hosts: Sequence[str]) -> list[dict[str, Any]]:
+        """Return the diffs of the files that site.yml would change, each with its `host`."""
+        with tempfile.NamedTemporaryFile() as diffs:
+            words = ["site.yml", "--check", "--diff", "--limit", ",".join(hosts)]
+            self._run_with_log(words, QUIET | {"RAFTPI_DIFFS": diffs.name})
+            return [json.loads(line) for line in diffs]
+
+    def play(self, name: str, options: Sequence[str] = (), *, shows_all: bool = False) -> None:
+        """Run a playbook of ansible/. Show its progress, or with `shows_all` its own output."""
+        words = [f"{name}.yml", *_extra(raftpi_strict=True), *options]
+        if not shows_all:
+            self._run_with_log(words, {})
+        elif self._run_in_terminal(words):
+            raise UsageError("The playbook has failed, see above.")
+
+    def _report(self, playbook: str, *options: str) -> Any:
+        with tempfile.TemporaryDirectory() as directory:
+            report = Path(directory, "report.json")
+            words = [str(paths.INSTALLER / playbook), *options, *_extra(report=str(report))]
+            self._run_with_log(words, QUIET)
+            if not report.exists():
+                raise UsageError(f"Ansible has found no boards in {paths.INVENTORY}.")
+            return json.loads(report.read_bytes())
+
+    def _run_with_log(self, words: list[str], environment: Mapping[str, str]) -> None:
+        plugins = {"ANSIBLE_CALLBACK_PLUGINS": str(paths.INSTALLER / "callback_plugins")}
+        # On standard input, the password is in no file, and no other process sees it.
+        asks = ["--become-password-file", "-"] if self.sudo_password else []
+        paths.LOG.touch(0o600)
+        with paths.LOG.open("a") as log:
+            if self._run([*asks, *words], {**plugins, **environment}, log):
+                raise UsageError(
+                    f"Ansible has failed, for the reason above. Its output is in {paths.LOG}.\n"
+                    "When that is solved, run the same command again."
+                )
+
+    def _run_in_terminal(self, words: list[str]) -> int:
+        if not self.sudo_password:
+            return self._run(words, {}, None)
+        # The playbook may ask questions on standard input.
+        with tempfile.TemporaryDirectory() as directory:
+            pipe = Path(directory, "password")
+            os.mkfifo(pipe, 0o600)
+            threading.Thread(target=pipe.write_text, args=[self.sudo_password], daemon=True).start()
+            return self._run(["--become-password-file", str(pipe), *words], {}, None)
+
+    def _run(self, words: list[str], environment: Mapping[str, str], log: IO[str] | None) -> int:
+        program = Path(sys.executable).with_name("ansible-playbook")
+        sources = [f"--inventory={path}" for path in self.inventories]
+        sys.stdout.flush()
+        with subprocess.Popen(
+            [str(program), *sources, *words, *_extra(**self.variables)],
+            cwd=paths.PLAYBOOKS,
+            env={**_environment(), **environment},
+            stdin=subprocess.PIPE if log else None,
+            stdout=log,
+            stderr=sys.__stdout__,
+            text=True,
+        ) as process:
+            try:
+                process.communicate(self.sudo_password if log else None)
+            except KeyboardInterrupt:
+                # Ansible has got the signal too, and must end its workers before a new run begins.
+                process.wait()
+                raise
+        return process.returncode
 
 
-def install(inventory: Path, sudo_password: str) -> None:
-    """Run site.yml, and show its output. Raises UsageError if it fails."""
-    words = ["site.yml", "-e", "raftpi_strict=true"]
-    exit_code, _ = _run(words, inventory, sudo_password, is_quiet=False)
-    if exit_code:
-        raise UsageError("The playbook has failed, see above. When that is solved: make boards")
+def _extra(**variables: object) -> list[str]:
+    return ["-e", json.dumps(variables)]
 
 
-def _run(
-    words: list[str], inventory: Path, sudo_password: str, *, is_quiet: bool
-) -> tuple[int, str]:
-    """Return the exit code, and the output if it `is_quiet`."""
-    program = Path(sys.executable).with_name("ansible-playbook")
-    # On standard input, the password is in no file, and no other process sees it.
-    asks = ["--become-password-file", "-"] if sudo_password else []
+def _environment() -> dict[str, str]:
     # Ansible does not look for this file in a world-writable directory, as on a drive of Windows.
-    environment = os.environ | {"ANSIBLE_CONFIG": str(DIRECTORY / "ansible.cfg")}
+    environment = os.environ | {"ANSIBLE_CONFIG": str(paths.PLAYBOOKS / "ansible.cfg")}
     # Ansible 2.19 causes this warning of the package cryptography. It needs no action.
     environment.setdefault("PYTHONWARNINGS", "ignore:DSA is deprecated")
-    with subprocess.Popen(
-        [str(program), "-i", str(inventory), *asks, *words],
-        cwd=DIRECTORY,
-        env=environment,
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE if is_quiet else None,
-        stderr=subprocess.STDOUT,
-        text=True,
-    ) as process:
-        try:
-            output, _ = process.communicate(sudo_password)
-        except KeyboardInterrupt:
-            # Ansible has got the signal too, and must end its workers before a new run begins.
-            process.wait()
-            raise
-    return process.returncode, output or ""
+    if name := usable_locale():
+        environment["LC_ALL"] = name
+    return environment
+
+
+def usable_locale() -> str:
+    """Return a locale with UTF-8, which Ansible needs, or "" for the user's. Raises UsageError."""
+    before = locale.setlocale(locale.LC_ALL)
+    try:
+        for name in LOCALES:
+            with suppress(locale.Error, ValueError):
+                locale.setlocale(locale.LC_ALL, name)
+                if (locale.getlocale()[1] or "").lower() in ("utf-8", "utf8"):
+                    return name
+    finally:
+        locale.setlocale(locale.LC_ALL, before)
+    raise UsageError(
+        "Ansible needs a locale with UTF-8. Set LC_ALL to one that `locale -a` lists, or create "
+        "one. On Debian and Ubuntu: sudo dpkg-reconfigure locales"
+    )

@@ -12,12 +12,8 @@ for interface in /sys/class/net/*; do
     [ -e "$interface/wireless" ] && [ "$(cat "$interface/operstate")" = up ] && echo "wifi=yes"
 done
 systemctl list-jobs --no-legend | grep -q ' cloud-' && echo "first_boot=yes"
-if [ -e /etc/raftpi/raftpi.toml ]; then
-    echo "installed=yes"
-    echo "dashboards=$(sed -n 's/^web = "\(.*\)"$/\1/p' /etc/raftpi/raftpi.toml | xargs)"
-    echo "trusted=$(base64 -w 0 /etc/raftpi/trusted.toml 2>/dev/null)"
-    echo "rights=$(base64 -w 0 /etc/raftpi/rights.toml 2>/dev/null)"
-fi
+[ -e /etc/raftpi/raftpi.toml ] && echo "installed=yes"
+command -v sudo >/dev/null && echo "sudo=yes"
 # nss-mdns first waits for the name server, which may be silent. The second try is for a slow one.
 resolves() {
     RES_OPTIONS=timeout:1 timeout 10 getent ahosts "$1" || timeout 10 getent ahosts "$1"

@@ -18,6 +18,7 @@
       vars:
         ansible_become: false
       register: probe_login
+      changed_when: false
       ignore_errors: true
 
     - name: Try sudo, and list the locked files
@@ -25,7 +26,11 @@
       become: true
       # With -k, sudo does not rely on a password that was typed a short time ago.
       become_flags: -H -S -n -k
+      vars:
+        # Ansible knows a wrong password only by the English message.
+        ansible_sudo_exe: env LC_ALL=C sudo
       register: probe_sudo
+      changed_when: false
       ignore_errors: true
       when: probe_login is reachable
 
@@ -43,14 +48,6 @@
         fields: [rc, stdout, msg]
 
 - name: Write the report
-  hosts: localhost
-  gather_facts: false
+  ansible.builtin.import_playbook: report.yml
   vars:
-    ansible_become: false
-    ansible_python_interpreter: "{{ ansible_playbook_python }}"
-  tasks:
-    - name: Write the report
-      ansible.builtin.copy:
-        content: "{{ groups['raftpi'] | map('extract', hostvars, 'probe_result') | to_json }}"
-        dest: "{{ report }}"
-        mode: "0600"
+    fact: probe_result

@@ -1,5 +1,6 @@
 """The computer of a new owner: an ordinary user with an empty home, a clone and a terminal."""
 
+import json
 import os
 import pty
 import re
@@ -13,6 +14,8 @@ import time
 from pathlib import Path
 
 from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.bench.inventory import disk_variables
+from tests.deployment.boards.recap import changes
 from tests.project.wheel.built import copy_tree, pip
 
 USER = "anna"
@@ -20,6 +23,7 @@ HOME = f"/home/{USER}"
 CLONE = f"{HOME}/raftpi"
 PASSPHRASE, PASSWORD = "open sesame", "a 'secret' $word"
 PACKAGES = "/srv/packages"
+QUESTION = r"\[y/N\] "
 ESCAPE = re.compile(r"\x1b\[[0-9;?<>=$ ]*[A-Za-z]|\r")
 
 
@@ -93,6 +97,9 @@ class Laptop:
         computer.run("useradd", "--create-home", "--shell=/bin/bash", USER)
         self.home = computer.path(HOME)
         self.clone = copy_tree(computer.path(CLONE))
+        if variables := disk_variables():
+            (self.clone / "ansible/group_vars").mkdir()
+            (self.clone / "ansible/group_vars/all.json").write_text(json.dumps(variables))
         computer.run("chown", "-R", f"{USER}:", HOME)
         # The network of the boards has no internet, so a directory stands in for the package index.
         version = computer.run("python3", "--version").split()[1]
@@ -121,3 +128,17 @@ class Laptop:
         with self.start(script, password) as terminal:
             assert (terminal.finish() != 0) == fails, terminal.text[-6000:]
             return terminal.text
+
+    def answer(self, script: str, answer: str) -> str:
+        """Run commands that ask one question. They must succeed only after the answer "y"."""
+        with self.start(script) as terminal:
+            terminal.wait_for(QUESTION)
+            terminal.type(f"{answer}\n")
+            assert (terminal.finish() == 0) == (answer == "y"), terminal.text[-6000:]
+            return terminal.text
+
+    def assert_no_board_changed(self) -> None:
+        """Check Ansible's output of the last command."""
+        log = (self.clone / "ansible/playbook.log").read_text()
+        assert "Fail if a board is not healthy" in log
+        assert [one for one in changes(log) if "[localhost]" not in one] == []

@@ -21,7 +21,6 @@ from tests.deployment.boards.household import (
 )
 from tests.deployment.boards.laptop import CLONE, HOME, as_user
 from tests.deployment.boards.measurements import Measurements
-from tests.deployment.boards.recap import changes
 from tests.deployment.boards.services import is_active, journal
 from tests.deployment.boards.write_record import WriteRecord
 from tests.support.waiting import wait_until
@@ -68,12 +67,8 @@ def outage(
     name: str, table: Measurements, *, keeps_locks: bool = True, ttl_s: int = LOCK_TTL_S
 ) -> Iterator[Outage]:
     """Let the laptop write, and each computer hold a lock. At the end, check that none is lost."""
-    # These programs run as root, so that the owner's commands do not use the addresses they store.
-    settings = LAPTOP.path("/root/.config/raftpi")
-    if not settings.exists():
-        shutil.copytree(LAPTOP.path(f"{HOME}/.config/raftpi"), settings)
     prefix = f"run{now_us()}"
-    with _writing(prefix, table), ExitStack() as holders:
+    with writing(table), ExitStack() as holders:
         for computer in COMPUTERS:
             holders.enter_context(_holding(computer, f"{prefix}-{computer.name}", ttl_s))
         yield Outage(name, table)
@@ -95,9 +90,9 @@ def assert_all_works_with_a_silent_name_server(household: Household, table: Meas
                 board.run("systemctl", "start", "raftpi-backup.service")
                 assert set(backups.glob("*")) - before, journal(board, "raftpi-backup.service")
             began_us = now_us()
-            again = household.laptop.run(MAKE_BOARDS)
+            household.laptop.run(MAKE_BOARDS)
             table.add("  make boards again", [(now_us() - began_us) / 1e6], unit="s")
-            assert again.count("changed=0") == len(BOARDS), changes(again)
+            household.laptop.assert_no_board_changed()
         # A board without its cable must lose its lock, so this comes after the check of the locks.
         household.pull_a_cable_in_the_show()
 
@@ -128,7 +123,13 @@ def _holding(computer: Board, lock: str, ttl_s: int) -> Iterator[None]:
 
 
 @contextmanager
-def _writing(prefix: str, table: Measurements) -> Iterator[None]:
+def writing(table: Measurements) -> Iterator[None]:
+    """Let the laptop write. At the end, check that no confirmed write is lost."""
+    # Programs run as root, so that the owner's commands do not use the addresses they store.
+    settings = LAPTOP.path("/root/.config/raftpi")
+    if not settings.exists():
+        shutil.copytree(LAPTOP.path(f"{HOME}/.config/raftpi"), settings)
+    prefix = f"run{now_us()}"
     path = LAPTOP.path(f"/root/{prefix}")
     path.touch()
 

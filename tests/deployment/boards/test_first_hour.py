@@ -23,8 +23,8 @@ from tests.deployment.boards.household import (
 )
 from tests.deployment.boards.laptop import PASSWORD, USER, Laptop
 from tests.deployment.boards.measurements import Measurements
-from tests.deployment.boards.outage import assert_all_works_with_a_silent_name_server
-from tests.deployment.boards.recap import changes
+from tests.deployment.boards.outage import assert_all_works_with_a_silent_name_server, writing
+from tests.deployment.boards.second_week import assert_pulled_cable_is_survived, replace_card
 from tests.project.docs.blocks import blocks
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
@@ -63,6 +63,7 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     used = laptop.run(f"cd /\n{FIRST_COMMANDS}")
     assert "committed at index" in used
     token = used.split()[-1]
+    assert len(printed.splitlines()) < 50, printed
     assert PASSWORD not in printed
     assert token not in printed
     (address,) = re.findall(r"Dashboard: (\S+)", printed)
@@ -73,7 +74,10 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     household.pull_a_cable_in_the_show()
     assert "raftpi/" not in laptop.run("~/.local/bin/raftpi list raftpi/ 2>/dev/null")
 
-    # A test of its own would have to install the boards again.
+    # Tests of their own would have to install the boards again.
+    with writing(table):
+        replace_card(household)
+        assert_pulled_cable_is_survived(laptop, BOARDS)
     assert_all_works_with_a_silent_name_server(household, table)
 
 
@@ -116,9 +120,9 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     complete = own_files(laptop)
     assert begun.items() < complete.items()
 
-    again = laptop.run(MAKE_BOARDS)
-    assert again.count("changed=0") == len(BOARDS), changes(again)
-    assert "is never overwritten" in laptop.run("make boards BOARDS=pi11.local", fails=True)
+    laptop.run(MAKE_BOARDS)
+    laptop.assert_no_board_changed()
+    assert "BOARDS lacks pi12.local" in laptop.run("make boards BOARDS=pi11.local", fails=True)
     assert own_files(laptop) == complete
 
     inventory = laptop.clone / "ansible/inventory.yml"
@@ -129,4 +133,6 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     assert "bert" in laptop.run("make boards", fails=True)
     assert Board(11).attempt("id", "bert").returncode != 0
     inventory.unlink()
-    assert laptop.run(MAKE_BOARDS, fails=True).count("is already installed") == len(BOARDS)
+    laptop.answer(MAKE_BOARDS, "y")
+    laptop.assert_no_board_changed()
+    assert own_files(laptop) == complete

@@ -3,34 +3,18 @@
 tests/deployment/boards/test_first_hour.py runs it on virtual boards.
 """
 
-import base64
+import os
 import subprocess
 import sys
 
 import pytest
+import yaml
 
-from installer import __main__ as command
-from installer import checks, credentials, inventory, next_steps, playbooks
+from installer import checks, credentials, inventory, next_steps, paths, request, yaml_text
 from installer.board import from_result
 from raftpi.errors import UsageError
 from tests import ROOT
-
-NOW_S = 1_800_000_000
-
-
-@pytest.fixture(autouse=True)
-def home(tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
-    return tmp_path
-
-
-def board(host, locks="", **facts):
-    usual = {"user": "anna", "hostname": "raspberrypi", "boot_id": host, "system": "Debian"}
-    facts = usual | {"python": "3.11", "time_s": NOW_S, "unresolved": "", "gpio": "yes"} | facts
-    login = {"rc": 0, "stdout": "".join(f"{name}={value}\r\n" for name, value in facts.items())}
-    names = {"name": host.partition(".")[0], "host": host, "address": host}
-    sudo = {"rc": 0, "stdout": locks}
-    return from_result(names | {"user": "", "key_file": "", "login": login, "sudo": sudo})
+from tests.deployment.installer.boards import NOW_S, board, probe_result, state
 
 
 @pytest.mark.parametrize(
@@ -41,17 +25,16 @@ def board(host, locks="", **facts):
         ({"python": "3.9"}, "Debian has Python 3.9, but raftpi needs 3.11"),
         ({"boot_id": "a"}, "the same board as a."),
         ({"unresolved": "a off"}, "cannot resolve a, so"),
-        ({"installed": "yes"}, "already installed"),
     ],
 )
 def test_a_problem_is_reported_for_its_board(facts, expected):
-    (found,) = checks.problems([board("a"), board("b", **facts)], NOW_S, has_inventory=False)
+    (found,) = checks.problems([board("a"), board("b", **facts)], NOW_S)
     assert found.startswith("b: ")
     assert expected in found
 
 
 def test_an_installed_board_may_have_a_wrong_clock():
-    assert checks.problems([board("a", installed="yes", time_s=0)], NOW_S, has_inventory=True) == []
+    assert checks.problems([board("a", installed="yes", time_s=0)], NOW_S) == []
 
 
 def test_only_apt_and_the_first_boot_are_waited_for():
@@ -63,16 +46,21 @@ def test_only_apt_and_the_first_boot_are_waited_for():
 def test_the_fastest_model_leads_and_one_board_decides_for_wifi():
     zero = board("zero1.local", model="Raspberry Pi Zero 2 W Rev 1.0", wifi="yes")
     pi4 = board("pi4.local", model="Raspberry Pi 4 Model B Rev 1.5")
-    text = inventory.text([zero, pi4], "key", "web-tokens-2.toml")
+    text = inventory.text(inventory.first_hosts([zero, pi4]), [], "web-tokens-2.toml")
     assert "raftpi_web_tokens: web-tokens-2.toml\n" in text
-    assert "pi4:\n      ansible_host: pi4.local\n      raftpi_id: 2\n      raftpi_priority" in text
+    assert yaml.safe_load(text)["raftpi"]["hosts"]["pi4"] == {
+        "ansible_host": "pi4.local",
+        "raftpi_id": 2,
+        "raftpi_priority": 10,
+    }
     assert text.count("raftpi_priority") == 1
     assert "ansible_user: anna\n    raftpi_people: [anna]\n    raftpi_timing: wifi\n" in text
     assert "raftpi_lamp:" not in text
 
 
 def test_equal_boards_with_addresses_and_different_users():
-    text = inventory.text([board("192.0.2.1"), board("192.0.2.2", user="no")], "key", "tokens")
+    hosts = inventory.first_hosts([board("192.0.2.1"), board("192.0.2.2", user="no")])
+    text = inventory.text(hosts, [], "tokens")
     assert "    pi2:\n      ansible_host: 192.0.2.2\n" in text
     assert '      ansible_user: "no"\n      raftpi_people: ["no"]\n' in text
     assert "  vars:\n    raftpi_timing: wired\n" in text
@@ -85,39 +73,16 @@ def test_an_invalid_board_is_refused(word):
         inventory.parse_targets([word])
 
 
-@pytest.mark.parametrize(
-    ("words", "expected"),
-    [("b,anna@a.local", True), ("a", False), ("a a", False), ("a b c", False), ("a pi@b", False)],
-)
-def test_named_boards_are_compared_with_the_inventory(words, expected):
-    boards = [board("a.local"), board("b.local")]
-    assert inventory.are_same(inventory.parse_targets([words]), boards) is expected
-
-
-def test_an_existing_inventory_gets_no_key_and_no_token(home, monkeypatch, capsys):
-    path = home / "inventory.yml"
-    path.write_text("mine")
-    installed = board("a", installed="yes", trusted="", rights="", dashboards="")
-    monkeypatch.setattr(command, "INVENTORY", path)
-    monkeypatch.setattr("shutil.which", lambda _: sys.executable)
-    monkeypatch.setattr(playbooks, "DIRECTORY", home)
-    monkeypatch.setattr(playbooks, "probe", lambda *_: [installed])
-    monkeypatch.setattr(playbooks, "install", lambda *_: None)
-    assert command.main([]) == 0
-    assert path.read_text() == "mine"
-    assert {one.name for one in home.iterdir()} == {"inventory.yml", ".local"}
-    assert "none was added" in capsys.readouterr().out
-
-
 def test_a_second_cluster_destroys_no_access_to_the_first(home):
-    key = credentials.ensure_key()
-    assert credentials.create_token(home) == "web-tokens.toml"
+    key = credentials.new_client()["public"]
+    credentials.create_token(credentials.free_tokens_path())
     hashes = (home / "web-tokens.toml").read_text()
     token = credentials.token_path().read_text()
     assert credentials.use_cluster(f"first {key}".encode())
     assert not credentials.use_cluster(b"does not know the key")
-    assert credentials.ensure_key() == key
-    assert credentials.create_token(home) == "web-tokens-2.toml"
+    assert credentials.new_client()["public"] == key
+    credentials.create_token(credentials.free_tokens_path())
+    assert (home / "web-tokens-2.toml").exists()
     assert (home / "web-tokens.toml").read_text() == hashes
     assert credentials.use_cluster(f"second {key}".encode())
     directory = home / ".config/raftpi"
@@ -127,9 +92,10 @@ def test_a_second_cluster_destroys_no_access_to_the_first(home):
 
 
 def test_a_limited_key_gets_the_addresses_too(home):
-    rights = base64.b64encode(f'public = "{credentials.ensure_key()}"'.encode()).decode()
-    trusted = base64.b64encode(b"nodes").decode()
-    command._hand_over([board("a", installed="yes", trusted=trusted, rights=rights, dashboards="")])
+    rights = f'public = "{credentials.new_client()["public"]}"'
+    assert next_steps.use_cluster(
+        [state(1, texts={"trusted.toml": "nodes", "rights.toml": rights})]
+    )
     assert (home / ".config/raftpi/trusted.toml").read_text() == "nodes"
 
 
@@ -146,14 +112,132 @@ def test_the_command_is_linked_and_replaces_no_other(home, monkeypatch):
 def test_git_ignores_the_secrets_of_the_manual():
     secrets = ["anna.key", "ansible/web.key", "ansible/web-tokens.toml", "cluster-keys/pi1/a"]
     secrets += ["pico-cluster/a", "raftpi-cluster/a", "keys.jsonl.gz", "ansible/inventory.yml"]
-    secrets += ["ansible/web-tokens-2.toml"]
+    secrets += ["ansible/web-tokens-2.toml", "ansible/inventory.draft.yml", "ansible/playbook.log"]
     ignored = subprocess.check_output(["git", "check-ignore", *secrets], cwd=ROOT, text=True)
     assert ignored.split() == secrets
 
 
-def test_the_last_step_contacts_this_cluster_and_reports_a_failure(home, monkeypatch, capsys):
+def test_the_last_step_contacts_this_cluster_and_reports_a_failure(home, monkeypatch):
     monkeypatch.setenv("RAFTPI_DIR", "another-cluster")
-    trusted = base64.b64encode(f"damaged {credentials.ensure_key()}".encode()).decode()
-    command._hand_over([board("a", installed="yes", trusted=trusted, rights="", dashboards="")])
-    _, reason = capsys.readouterr().out.split("`raftpi status` has failed")
-    assert str(home / ".config/raftpi/trusted.toml") in reason
+    trusted = f"damaged {credentials.new_client()['public']}"
+    text = next_steps.report([state(1, texts={"trusted.toml": trusted, "verdict": "Well."})], "")
+    there, here = text.split("on this computer:")
+    assert "on pi1:\nWell." in there
+    assert str(home / ".config/raftpi/trusted.toml") in here
+    assert "pull a cable" not in text
+
+
+def test_sudo_may_speak_any_language():
+    result = probe_result("a", sudo="yes")
+    result["sudo"] = {"rc": 1, "stdout": "sudo: Ein Passwort ist notwendig"}
+    assert from_result(result).needs_sudo_password
+    (found,) = checks.login_problems([from_result(result, has_password=True)])
+    assert "sudo does not work (sudo: Ein Passwort" in found
+
+
+def test_a_host_key_is_removed_by_the_name_under_which_it_is_stored():
+    text = "IDENTIFICATION HAS CHANGED!\nHost key for [a.local]:2222 has changed and you have"
+    (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
+    assert found.endswith("ssh-keygen -R '[a.local]:2222'")
+
+
+@pytest.mark.parametrize(
+    ("own", "used"), [("xx_XX.UTF-8", "C.UTF-8"), ("C", "C.UTF-8"), ("C.UTF-8", "")]
+)
+def test_ansible_gets_a_locale_that_exists(own, used):
+    program = "from installer.playbooks import usable_locale; print(usable_locale(), end='')"
+    environment = os.environ | {"LC_ALL": own}
+    assert (
+        subprocess.check_output(
+            [sys.executable, "-c", program], cwd=ROOT, env=environment, text=True
+        )
+        == used
+    )
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("PLAYBOOK=stop BOARD=pi3", "does not know BOARD"),
+        ("PLAYBOOK=stop BOARDS=pi3", "write raftpi_board=NAME"),
+        ("PLAYBOOK=stop raftpi_bord=pi3", "did you mean raftpi_board"),
+        ("PLAYBOOK=stop raftpi_board=", "is empty"),
+        ("PLAYBOOK=inventory.example", "only: add, demo, readdress"),
+        ("ARGS=--check", "make boards-site ARGS=--check"),
+    ],
+)
+def test_a_word_that_would_have_no_effect_is_refused(words, expected, monkeypatch):
+    monkeypatch.setattr(paths, "PLAYBOOKS", ROOT / "ansible")
+    with pytest.raises(UsageError, match=expected):
+        request.parse(words.split())
+
+
+def make(*words):
+    """Run make with a stand-in for the environment, and for the installer, which prints words."""
+    stand_ins = ["boards_environment=true", "build_wheel=true", "boards_run=printf '<%s>'"]
+    return subprocess.run(
+        ["make", *stand_ins, *words], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+
+
+def test_make_passes_variables_as_they_are_typed():
+    printed = make("boards-restore", "-e", 'raftpi_backup_file=Anna\'s "keys" `1`').stdout
+    assert "<PLAYBOOK=restore>" in printed
+    assert '<raftpi_backup_file=Anna\'s "keys" `1`>' in printed
+
+
+@pytest.mark.parametrize(
+    "words",
+    ["boards-remove --check", "boards --check", "boards-stop pi3", "boards-stop -e --check"],
+)
+def test_make_runs_nothing_with_the_arguments_of_other_programs(words):
+    done = make(*words.split())
+    assert (done.returncode, done.stdout) == (2, "")
+
+
+@pytest.mark.parametrize(
+    "text", ["no", "010", "1e3", "a: b", "ü 🔥", "\x1b[2J\n", "", "~", "1.2.3.4:80"]
+)
+def test_a_text_stays_a_text(text):
+    written = yaml_text.value({text: [text]})
+    assert written.isprintable()
+    assert yaml.safe_load(written) == {text: [text]}
+
+
+@pytest.mark.parametrize("text", ["{{ 1 }}", "{% x %}", "#jinja2:variable_start_string:'['\n["])
+def test_a_text_becomes_no_template(text):
+    assert yaml_text.value({text: [text]}).count("!unsafe") == 2
+
+
+@pytest.mark.parametrize("start", ["", "\ufeff"])
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    "template",
+    [
+        "raftpi:\n  hosts:\n    a:\n      x: 1  # Küche 🔥\n<    b: 2\n>\n  # all\n  vars: {}\n",
+        "all:\n children:\n  raftpi:\n     hosts:\n         a: {x: 1}\n<         b: 2\n>",
+        "raftpi:\n  hosts:\n    a:\n<    b: 2\n>  vars:\n",
+        "raftpi:\n  hosts:\n    a:\n      x: |\n        1\n<    b: 2\n>  vars:\n",
+        "raftpi:\n  hosts:\n    a: &x\n      y: 1\n    c: *x\n<    b: 2\n>",
+        "raftpi:\n  hosts:  # none\n<    b: 2\n>",
+        "raftpi:\n  vars: {}\n<  hosts:\n    b: 2\n>",
+    ],
+)
+def test_new_lines_leave_all_others_as_they_are(template, newline, start):
+    head, new, tail = (start + template).replace("\n", newline).replace(">", "<").split("<")
+    assert yaml_text.inserted(head + tail, ["hosts"], ["b: 2"]) == head + new + tail
+
+
+@pytest.mark.parametrize("clients", [" []  # none", "", "\n    - a", "\n      - a\n"])
+def test_a_client_is_added_to_any_list(clients):
+    text = f"raftpi:\n  vars:\n    raftpi_clients:{clients}"
+    added = yaml.safe_load(yaml_text.inserted(text, ["vars", "raftpi_clients"], ["- b"]))
+    assert added["raftpi"]["vars"]["raftpi_clients"] == ["a"] * ("a" in clients) + ["b"]
+
+
+@pytest.mark.parametrize(
+    "text", ['{"raftpi": {"hosts": {"a": {}}}}', "[raftpi]\na", "$ANSIBLE_VAULT"]
+)
+def test_other_forms_are_left_to_the_owner(text):
+    with pytest.raises(UsageError, match=r"yourself.*\n    b: 2"):
+        yaml_text.inserted(text, ["hosts"], ["b: 2"])

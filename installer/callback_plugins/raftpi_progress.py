@@ -1,0 +1,79 @@
+"""An Ansible callback that prints steps, messages and failures on standard error.
+
+The usual output goes to a file meanwhile. With RAFTPI_ONLY_FAILURES, it prints nothing else. With
+RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON.
+"""
+
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from ansible.plugins.callback import CallbackBase  # type: ignore[import-not-found]
+
+# Tasks that may take minutes on a Pi Zero, by the beginning of their names.
+LONG_TASKS = ("Install missing packages", "Unpack and compile", "Wait until the board has received")
+FAILURE_FIELDS = ("msg", "cmd", "stdout", "stderr", "module_stdout", "module_stderr", "censored")
+
+
+class CallbackModule(CallbackBase):  # type: ignore[misc]
+    """The class that Ansible looks for."""
+
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "notification"
+    CALLBACK_NAME = "raftpi_progress"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._play: Any = None
+        self._printed: set[str] = set()
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        self._play = play
+
+    def v2_runner_on_ok(self, result: Any) -> None:
+        # Not at the start of the play, because all its tasks may be skipped.
+        self._progress(f"- {self._play.name}")
+        if result.task.action == "ansible.builtin.debug":
+            for one in result.result.get("results", [result.result]):
+                self._progress(_indented(one.get("msg", "")))
+        elif result.is_changed() and result.task.name.startswith(LONG_TASKS):
+            self._progress(f"    {result.host.name}: done: {result.task.name.partition(' (')[0]}")
+        elif result.is_changed() and self._play.serial:
+            self._progress(f"    {result.host.name}")
+
+    def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        if ignore_errors:
+            return
+        self._print(f"FAILED on {result.host.name}: {result.task.name}")
+        items = [one for one in result.result.get("results", []) if isinstance(one, dict)]
+        for one in [result.result, *(item for item in items if item.get("failed"))]:
+            texts = [_indented(one[field]) for field in FAILURE_FIELDS if one.get(field)]
+            self._print("\n".join(texts))
+
+    def v2_runner_on_unreachable(self, result: Any) -> None:
+        self.v2_runner_on_failed(result, bool(result.task.ignore_unreachable))
+
+    def v2_on_file_diff(self, result: Any) -> None:
+        path, diffs = os.environ.get("RAFTPI_DIFFS"), result.result.get("diff")
+        if path and diffs and result.is_changed():
+            with Path(path).open("a") as file:
+                for diff in diffs if isinstance(diffs, list) else [diffs]:
+                    print(json.dumps(diff | {"host": result.host.name}, default=str), file=file)
+
+    def _progress(self, text: str) -> None:
+        if not os.environ.get("RAFTPI_ONLY_FAILURES"):
+            self._print(text)
+
+    def _print(self, text: str) -> None:
+        """Print a text only once, because most are the same for all boards."""
+        if text and text not in self._printed:
+            self._printed.add(text)
+            print(text, file=sys.stderr, flush=True)
+
+
+def _indented(message: object) -> str:
+    if isinstance(message, list):
+        return "\n".join(map(_indented, message))
+    return "\n".join(f"    {line}" for line in str(message).splitlines())

@@ -1,0 +1,17 @@
+---
+# Writes what the boards have and what the inventory wants to the file `report`, for state.py.
+- name: Compare the boards with the inventory
+  hosts: raftpi
+  gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  become: true
+  tasks:
+    - name: Describe the board
+      ansible.builtin.include_role:
+        name: "{{ playbook_dir }}/../ansible/roles/raftpi"
+        tasks_from: describe
+
+- name: Write the report
+  ansible.builtin.import_playbook: report.yml
+  vars:
+    fact: raftpi_description

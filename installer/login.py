@@ -1,0 +1,69 @@
+"""Log in to the boards, and wait until they can be installed."""
+
+import getpass
+import sys
+import time
+from contextlib import ExitStack
+
+from installer import checks, ssh_keys
+from installer.board import Board
+from installer.playbooks import Ansible
+from raftpi.errors import UsageError
+
+APT_POLL_S = 5
+APT_LIMIT_S = 1800
+LAST_LINE = "No board was changed. When this is solved, run the same command again."
+
+
+def log_in(ansible: Ansible, stack: ExitStack) -> list[Board]:
+    """Return the boards. In a terminal, ask for what they need, and keep it until `stack` ends."""
+    boards = ansible.probe()
+    if not sys.stdin.isatty():
+        return boards
+    keys = {key for board in boards if board.refuses_key for key in ssh_keys.locked_keys(board)}
+    if keys:
+        stack.enter_context(ssh_keys.unlocked(sorted(keys)))
+        boards = ansible.probe()
+    if not any(board.needs_sudo_password for board in boards):
+        return boards
+    ansible.sudo_password = getpass.getpass("Password for sudo on the boards: ")
+    return ansible.probe()
+
+
+def wait_until_ready(ansible: Ansible, boards: list[Board], if_lost: str) -> None:
+    """Wait for apt and cloud-init. Raises UsageError with all problems of all boards.
+
+    `if_lost` is the advice for a cluster with a board that cannot be reached.
+    """
+    began_s = _now_s()
+    reported = ""
+    while not (found := checks.problems(boards, _now_s())):
+        busy = ", ".join(board.host for board in boards if board.is_busy)
+        if not busy:
+            return
+        if _now_s() - began_s > APT_LIMIT_S:
+            found = [f"{busy}: apt or cloud-init does not end.\n    Look there with: ps axf"]
+            break
+        if busy != reported:
+            print(f"Waiting for apt or the first boot to end on {busy}.", flush=True)
+            reported = busy
+        time.sleep(APT_POLL_S)
+        boards = ansible.probe()
+    if any(one.is_silent for one in boards) and any(one.is_installed for one in boards):
+        found.append(if_lost)
+    raise UsageError("\n\n".join([*found, LAST_LINE]))
+
+
+def reached(boards: list[Board]) -> list[Board]:
+    """Return the boards that accept the login, and warn of the others. Raises UsageError."""
+    found = [board for board in boards if not board.login_error]
+    problems = checks.login_problems(boards)
+    if not found or any(board.sudo_error for board in found):
+        raise UsageError("\n\n".join([*problems, LAST_LINE]))
+    for problem in problems:
+        print(f"WARNING: {problem}")
+    return found
+
+
+def _now_s() -> float:
+    return time.time()  # noqa: TID251 - the dates of the boards are compared with it

@@ -1,0 +1,88 @@
+"""Give this computer a client key and a token for a cluster that exists already."""
+
+import hashlib
+import itertools
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from installer import access, credentials, inventory, next_steps, paths, rebuild, role, yaml_text
+from installer.request import Request
+from installer.state import State, current
+from raftpi.errors import UsageError
+from raftpi.system.durable_file import replace_file
+from raftpi.web.tokens import read_tokens
+
+REMOVE_LOST = """\
+This computer is {name}. If another one is lost, delete its SSH key in ~/.ssh/authorized_keys on
+each board, and its line under raftpi_clients in ansible/inventory.yml. Then run, with its name:
+{remove_token}    make boards"""
+
+
+def fetch_tokens(states: Sequence[State]) -> bool:
+    """Get the token files that are missing here. Return whether there was one."""
+    missing = [path for path in _token_files(states) if not path.exists()]
+    for path in missing:
+        text = rebuild.tokens_text([one for one in current(states) if path in _token_files([one])])
+        if not text:
+            raise UsageError(
+                f"{path} is missing, and the boards have no tokens. Correct raftpi_web_tokens in "
+                f"the inventory, or create it:\n    {next_steps.COMMAND} web-token laptop --admin "
+                f"--file {os.path.relpath(path)}"
+            )
+        replace_file(path, text.encode(), mode=0o600)
+        names = ", ".join(token.name for token in read_tokens(path)) or "none"
+        print(f"{path} was missing. It now has the tokens of the boards: {names}.")
+    return bool(missing)
+
+
+def offer(states: Sequence[State], request: Request, *, offers_token: bool) -> str:
+    """Add what this computer lacks, if the owner agrees. Return advice for the end, or "".
+
+    A computer with a key gets a token only with `offers_token`: its owner may keep one elsewhere.
+    """
+    listed = {role.identity(one): one for one in access.wanted(states)}
+    key, files = credentials.public_key(), _token_files(states)
+    if key in access.removed_identities(states) - listed.keys():
+        return f"The key {credentials.key_path()} was removed. To get a new one, move it away."
+    needs_key = key not in listed
+    needs_token = len(files) == 1 and _token_hash() not in listed and (needs_key or offers_token)
+    name = _unused_name(states)
+    parts = " and ".join(["a key"] * needs_key + ["a token"] * needs_token)
+    if not parts or not request.agrees(f"Add {parts} for this computer, as the admin {name}?"):
+        return ""
+    text = _with_key(name, states) if needs_key else ""
+    if needs_token:
+        credentials.create_token(files[0], name)
+    if needs_key:
+        inventory.write(text)
+    remove_token = "".join(
+        f"    raftpi web-token NAME --remove --file {os.path.relpath(path)}\n" for path in files
+    )
+    return REMOVE_LOST.format(name=name, remove_token=remove_token)
+
+
+def _with_key(name: str, states: Sequence[State]) -> str:
+    line = f"- {yaml_text.value(credentials.new_client(name))}"
+    text = inventory.read()
+    if any(str(one["name"]) not in text for state in states for one in state.wanted.clients):
+        raise UsageError(f"raftpi_clients is in another file. Add this to it:\n    {line}")
+    return yaml_text.inserted(text, ["vars", "raftpi_clients"], [line])
+
+
+def _token_files(states: Sequence[State]) -> list[Path]:
+    given = [Path(one.wanted.tokens_path).expanduser() for one in states if one.wanted.tokens_path]
+    return sorted({(paths.PLAYBOOKS / path).resolve() for path in given})
+
+
+def _token_hash() -> str:
+    path = credentials.token_path()
+    return hashlib.sha256(path.read_bytes().strip()).hexdigest() if path.exists() else ""
+
+
+def _unused_name(states: Sequence[State]) -> str:
+    present = [one for state in states for one in (*state.members, *state.clients, *state.tokens)]
+    taken = {one.get("name") for one in [*present, *access.wanted(states)]}
+    numbered = (f"{credentials.CLIENT_NAME}-{number}" for number in itertools.count(2))
+    names = itertools.chain([credentials.CLIENT_NAME], numbered)
+    return next(name for name in names if name not in taken)

@@ -1,0 +1,125 @@
+"""What `make boards` must do so that the boards are as the inventory wants them."""
+
+import re
+from collections.abc import Iterable, Sequence
+
+from installer import access, role
+from installer.state import State, as_member, cluster_of, current
+from raftpi.errors import UsageError
+
+NO_MAJORITY = """\
+{} lost all data, and the other boards are no majority. No board was changed.
+This shows what they hold, and how to go on: make boards-recover"""
+
+
+def without_vote(states: Sequence[State]) -> dict[str, list[State]]:
+    """Return the boards that need a vote, by the playbook that gives it. replace.yml is first."""
+    cluster, ids = cluster_of(states), _member_ids(states)
+    found: dict[str, list[State]] = {"replace": [], "add": []}
+    if not any(state.has_data for state in states):
+        return {}
+    for state in states:
+        # The role knows an empty board only when its daemon runs, and only with a leader.
+        verbs = [
+            verb
+            for verb in ("add", "replace")
+            if cluster["leader"] and role.without_vote(cluster, [as_member(state)], verb)
+        ]
+        if not state.has_data and ids:
+            verbs.append("replace" if state.wanted.id in ids else "add")
+        if verbs:
+            found[verbs[0]].append(state)
+    return {verb: boards for verb, boards in found.items() if boards}
+
+
+def check_majority(states: Sequence[State]) -> None:
+    """Raise UsageError if too many members have lost their data to replace them."""
+    empty = without_vote(states).get("replace", [])
+    if empty and not cluster_of(states)["leader"] and 2 * len(empty) >= len(_member_ids(states)):
+        raise UsageError(NO_MAJORITY.format(names(empty)))
+
+
+def is_downgrade(states: Sequence[State]) -> bool:
+    return any(_version(one.wanted.release) < _version(one.survey["current"]) for one in states)
+
+
+def release_steps(states: Sequence[State]) -> list[str]:
+    """Return a sentence for each change of a release, with both versions."""
+    groups: dict[tuple[str, str], list[State]] = {}
+    for state in states:
+        if state.survey["current"] != state.wanted.release:
+            groups.setdefault((state.survey["current"], state.wanted.release), []).append(state)
+    return [_release_step(old, new, names(boards)) for (old, new), boards in groups.items()]
+
+
+def steps(states: Sequence[State]) -> list[str]:
+    """Return a sentence for each step, apart from the votes."""
+    found = release_steps(states)
+    if not any(state.has_data for state in states):
+        return [
+            *found,
+            "Start a new, empty cluster. (`make boards-restore` can then load a backup.)",
+        ]
+    if changed := sorted({name for state in states for name in _changed_settings(state)}):
+        found.append(f"Change {', '.join(changed)}.")
+    granted, removed = access.changes(states)
+    found += [f"Install {', '.join(granted)}."] if granted else []
+    found += [f"Remove {', '.join(removed)}."] if removed else []
+    return found
+
+
+def vote_steps(states: Sequence[State]) -> list[str]:
+    votes = without_vote(states)
+    return [
+        f"Copy the data to {one.wanted.name}, which has lost it, and give it its vote back."
+        for one in votes.get("replace", [])
+    ] + [
+        f"Add {one.wanted.name} to the cluster, with a vote."
+        + (" Data from an earlier membership is set aside." if one.has_data else "")
+        for one in votes.get("add", [])
+    ]
+
+
+def left_to_do(states: Sequence[State]) -> list[str]:
+    """Return a sentence for each board that is no voter, and for each that should be none."""
+    listed = [state.wanted.id for state in states]
+    unlisted = {one["name"] for one in cluster_of(states)["members"] if one["id"] not in listed}
+    return [
+        f"{one.wanted.name} has no vote, so do not count on it when another board fails. To give "
+        "it one: make boards YES=1"
+        for boards in without_vote(states).values()
+        for one in boards
+    ] + [
+        f"{name} is a member, but not in the inventory. Name it in BOARDS with all others, or "
+        f"remove it: make boards-remove raftpi_board={name}"
+        for name in sorted(unlisted)
+    ]
+
+
+def names(states: Iterable[State]) -> str:
+    return ", ".join(state.wanted.name for state in states)
+
+
+def _member_ids(states: Sequence[State]) -> set[int]:
+    configured = [one for state in current(states) if state.has_data for one in state.members]
+    return {member["id"] for member in cluster_of(states)["members"] or configured}
+
+
+def _release_step(old: str, new: str, boards: str) -> str:
+    """Return the sentence for two releases, which are named VERSION-HASH."""
+    if _version(old) == _version(new):
+        return f"Change {boards} from the build {old} to {new}, one at a time."
+    verb = "Upgrade" if _version(old) < _version(new) else "DOWNGRADE"
+    old, new = old.partition("-")[0], new.partition("-")[0]
+    if not old:
+        return f"Install raftpi {new} on {boards}."
+    return f"{verb} {boards} from {old} to {new}, one at a time."
+
+
+def _version(release: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", release.partition("-")[0])[:3]]
+
+
+def _changed_settings(state: State) -> list[str]:
+    old, new = state.stored_settings(state.wanted.id), state.wanted.settings
+    return [] if old is None else [name for name in {*old, *new} if old.get(name) != new.get(name)]

@@ -1,0 +1,89 @@
+"""What the owner has typed after `make`, and her answers to questions."""
+
+import re
+import shlex
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import yaml  # type: ignore[import-untyped]
+
+from installer import inventory, paths, role
+from raftpi.errors import UsageError
+
+OWN_VARIABLES = ("PLAYBOOK", "BOARDS", "ARGS", "YES", "FORCE", "PYTHON", "VENV")
+PATH_VARIABLES = ("raftpi_wheel", "raftpi_backup_file")
+YES = ("1", "y", "yes", "true")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """`playbook` is "" for `make boards`. `variables` and `options` are for Ansible."""
+
+    playbook: str = ""
+    targets: Sequence[tuple[str, str]] = ()
+    variables: Mapping[str, str] = field(default_factory=dict)
+    options: Sequence[str] = ()
+    says_yes: bool = False
+    is_forced: bool = False
+
+    @property
+    def can_agree(self) -> bool:
+        return self.says_yes or sys.stdin.isatty()
+
+    def agrees(self, question: str) -> bool:
+        """Ask in a terminal. Without one, only YES=1 agrees."""
+        if self.says_yes or not self.can_agree:
+            return self.says_yes
+        return input(f"{question} [y/N] ").strip().lower() in YES
+
+    def confirm(self, question: str) -> None:
+        """Raise UsageError unless the owner agrees."""
+        if not self.agrees(question):
+            hint = "" if self.can_agree else " To agree without a terminal, add YES=1."
+            raise UsageError(f"No board was changed.{hint}")
+
+
+def parse(words: Sequence[str]) -> Request:
+    """Read the names of the boards, and the variables of make as NAME=VALUE. Raises UsageError."""
+    given = dict(word.split("=", 1) for word in words if re.match(r"\w+=", word))
+    names = [word for word in words if not re.match(r"\w+=", word)]
+    variables = {name: value for name, value in given.items() if name.startswith("raftpi_")}
+    defaults = yaml.safe_load((paths.ROLE / "defaults/main.yml").read_bytes())
+    if mistakes := role.unknown_variables(variables, defaults):
+        raise UsageError("\n".join(mistakes))
+    if variables.get("raftpi_board") == "":
+        raise UsageError("raftpi_board is empty. Write the name of a board after the =.")
+    for name in variables.keys() & PATH_VARIABLES:
+        variables[name] = str(Path(variables[name]).expanduser().absolute())
+    playbook = given.get("PLAYBOOK", "")
+    if playbook:
+        _check_playbook(playbook, given.keys() - variables.keys())
+    elif given.get("ARGS"):
+        raise UsageError("Only a single playbook takes ARGS, as in: make boards-site ARGS=--check")
+    try:
+        options = shlex.split(given.get("ARGS", ""))
+    except ValueError as error:
+        raise UsageError(f"ARGS: {error}") from None
+    return Request(
+        playbook=playbook,
+        targets=inventory.parse_targets(names),
+        variables=variables,
+        options=options,
+        says_yes=given.get("YES", "").lower() in YES,
+        is_forced=given.get("FORCE", "").lower() in YES,
+    )
+
+
+def _check_playbook(playbook: str, names: set[str]) -> None:
+    known = sorted(path.stem for path in paths.PLAYBOOKS.glob("*.yml"))
+    known = [name for name in known if not name.startswith("inventory")]
+    if playbook not in known:
+        raise UsageError(f"There is no playbook {playbook}, only: {', '.join(known)}")
+    # Otherwise `make boards-stop BOARD=pi3` would stop all boards.
+    if unknown := sorted(name for name in names if name not in OWN_VARIABLES or name == "BOARDS"):
+        raise UsageError(
+            f"`make boards-{playbook}` does not know {', '.join(unknown)}. "
+            "To name a board, write raftpi_board=NAME."
+        )

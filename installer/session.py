@@ -1,0 +1,207 @@
+"""The steps of `make boards`. Each can be repeated, so that an interrupted run can be too."""
+
+import tempfile
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+from installer import (
+    access,
+    credentials,
+    inventory,
+    login,
+    new_hosts,
+    next_steps,
+    own_access,
+    paths,
+    plan,
+    rebuild,
+    yaml_text,
+)
+from installer.board import Board
+from installer.playbooks import Ansible
+from installer.request import Request
+from installer.state import State, Table, current
+from raftpi.errors import UsageError
+from raftpi.system.durable_file import replace_file
+
+# The playbooks that include site.yml.
+INSTALLING = ("site", "upgrade", "add", "replace", "readdress", "rotate-keys")
+IF_LOST = """\
+If a board is lost for good, write its SD card again. Or run this, and delete it in the inventory:
+    make boards-remove raftpi_board=NAME
+To apply the inventory to the other boards meanwhile: make boards-site"""
+IF_LOST_WITHOUT_INVENTORY = "To get the inventory back, it is enough to name the boards that run."
+FILES_WOULD_CHANGE = """\
+With the inventory that could be rebuilt, these files would change:
+{}
+No board was changed. Add your settings to {}
+(inventory.example.yml shows them), and rename it to inventory.yml. Then compare, and go on:
+    make boards-site ARGS='--check --diff'
+    make boards"""
+
+
+class Session:
+    """One command. Its methods raise UsageError, KeyProblem and OSError."""
+
+    def __init__(self, request: Request, ansible: Ansible, stack: ExitStack) -> None:
+        self._request = request
+        self._ansible = ansible
+        self._stack = stack
+        self._advice = ""
+
+    def apply(self) -> bool:
+        """Make the boards as the owner wants them. Return whether the plan is complete."""
+        request, had_inventory = self._request, inventory.exists()
+        if not had_inventory:
+            self._create_inventory()
+        boards = self._log_in([paths.INVENTORY])
+        new = inventory.probe_hosts(new_hosts.unlisted(request.targets, boards))
+        if had_inventory and request.targets:
+            # A board that is off gets its own advice below.
+            new_hosts.check_all_named(
+                request.targets, [b for b in boards if new or not b.is_silent]
+            )
+        if new:
+            boards = self._log_in([paths.INVENTORY, self._temporary_inventory(new)])
+        login.wait_until_ready(self._ansible, boards, IF_LOST)
+        described = self._describe_and_check(boards, offers_access=had_inventory)
+        states, lines = _with_new_hosts(described, new)
+        self._ansible.inventories = [paths.INVENTORY]
+        plan.check_majority(states)
+
+        text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
+        self._agree_on_plan(states, lines)
+        if text:
+            inventory.write(text)
+        votes = plan.without_vote(states) if request.can_agree else {}
+        print(f"This takes some minutes. Ansible's output goes to {paths.LOG}.")
+        for playbook in votes or ["site"]:
+            self._ansible.play(playbook)
+
+        states = self._ansible.describe([one.board for one in states], with_verdict=True)
+        print(f"\n{next_steps.report(states, self._advice)}")
+        return not (votes and plan.without_vote(states))
+
+    def run_playbook(self) -> None:
+        """Run a single playbook. Its own guards decide what to do about boards that are off."""
+        request = self._request
+        if not inventory.exists():
+            raise UsageError(f"There is no {paths.INVENTORY} yet. {inventory.USAGE}")
+        boards = login.reached(self._log_in([paths.INVENTORY]))
+        changes_keys = request.playbook in (*INSTALLING, "remove")
+        if changes_keys:
+            # A board is often removed because its files cannot be read.
+            leaving = request.playbook == "remove" and request.variables.get("raftpi_board")
+            boards = [one for one in boards if one.name != leaving and one.facts["python"]]
+            states = self._describe_and_check(boards, offers_access=False)
+            if request.playbook in INSTALLING and plan.is_downgrade(states):
+                print("\n".join(plan.release_steps(states)))
+                self._confirm_downgrade()
+        options = list(request.options)
+        if request.playbook in ("stop", "start") and "raftpi_board" in request.variables:
+            options += ["--limit", request.variables["raftpi_board"]]
+        shows_all = bool(request.options) or request.playbook == "demo"
+        self._ansible.play(request.playbook, options, shows_all=shows_all)
+        if changes_keys:
+            boards = [one for one in self._ansible.probe() if one.is_installed]
+            boards = [one for one in boards if one.name != leaving]
+            next_steps.use_cluster(self._ansible.describe(boards))
+
+    def _log_in(self, inventories: Sequence[Path]) -> list[Board]:
+        if not self._ansible.inventories:
+            print("Looking at the boards.", flush=True)
+        self._ansible.inventories = inventories
+        return login.log_in(self._ansible, self._stack)
+
+    def _temporary_inventory(self, hosts: Table) -> Path:
+        path = Path(self._stack.enter_context(tempfile.TemporaryDirectory()), "inventory.yml")
+        path.write_text(yaml_text.value({"raftpi": {"hosts": hosts}}))
+        return path
+
+    def _create_inventory(self) -> None:
+        if not self._request.targets:
+            raise UsageError(inventory.USAGE)
+        hosts = inventory.probe_hosts(self._request.targets)
+        boards = self._log_in([self._temporary_inventory(hosts)])
+        login.wait_until_ready(self._ansible, boards, IF_LOST_WITHOUT_INVENTORY)
+        if any(board.is_installed for board in boards):
+            self._rebuild_inventory(self._ansible.describe(boards))
+            return
+        # The inventory comes last, so that a run that finds one has the key and the token too.
+        client, tokens = credentials.new_client(), credentials.free_tokens_path()
+        credentials.create_token(tokens)
+        inventory.write(inventory.text(inventory.first_hosts(boards), [client], tokens.name))
+
+    def _rebuild_inventory(self, states: Sequence[State]) -> None:
+        print("The boards have raftpi already. Rebuilding the inventory from their files.")
+        hosts, tokens_text = rebuild.hosts(states), rebuild.tokens_text(states)
+        installed = current(states)
+        source = max(installed, key=lambda one: one.has_tokens)
+        tokens = credentials.free_tokens_path(tokens_text)
+        if tokens_text:
+            replace_file(tokens, tokens_text.encode(), mode=0o600)
+        text = inventory.text(hosts, source.clients, tokens.name if tokens_text else "")
+        credentials.save(paths.DRAFT, text.encode())
+        access.remember([*source.clients, *source.tokens])
+
+        names = {variables["raftpi_id"]: name for name, variables in hosts.items()}
+        boards = [replace(one.board, name=names[one.id]) for one in installed]
+        self._ansible.inventories = [paths.DRAFT]
+        if changed := rebuild.changed_settings(self._ansible.preview([one.name for one in boards])):
+            raise UsageError(FILES_WOULD_CHANGE.format("\n".join(changed), paths.DRAFT))
+        print(f"\n{text}")
+        for token in source.tokens:
+            print("Token:", yaml_text.value({k: v for k, v in token.items() if k != "sha256"}))
+        print("Check the addresses, clients, tokens and commands above: they come from the boards.")
+        self._request.confirm("Use this inventory, and add a key and a token for this computer?")
+        inventory.write(text)
+        paths.DRAFT.unlink()
+        self._ansible.inventories = [paths.INVENTORY]
+        agreed = replace(self._request, says_yes=True)
+        self._advice = own_access.offer(self._ansible.describe(boards), agreed, offers_token=True)
+
+    def _describe_and_check(self, boards: Sequence[Board], *, offers_access: bool) -> list[State]:
+        """Return the states, when the inventory has all its files and is not outdated."""
+        states = self._ansible.describe(boards)
+        if has_fetched := own_access.fetch_tokens(states):
+            states = self._ansible.describe(boards)
+        if not self._request.is_forced:
+            access.check(states)
+        if offers_access:
+            self._advice = own_access.offer(states, self._request, offers_token=has_fetched)
+            states = self._ansible.describe(boards) if self._advice else states
+        access.remember(access.wanted(states))
+        return states
+
+    def _agree_on_plan(self, states: Sequence[State], new_lines: Sequence[str]) -> None:
+        request = self._request
+        votes = plan.vote_steps(states) if request.can_agree or new_lines else []
+        steps = ["Add to the inventory:", *yaml_text.indented(new_lines)] if new_lines else []
+        steps += [*plan.steps(states), *votes]
+        steps = steps or ["Check all files and services, and change only what differs."]
+        print("\n".join(["Plan:", *yaml_text.indented(steps, 4)]))
+        _, removed = access.changes(states)
+        if new_lines or votes or (removed and request.can_agree):
+            request.confirm("Go on?")
+        elif plan.is_downgrade(states):
+            self._confirm_downgrade()
+
+    def _confirm_downgrade(self) -> None:
+        print(
+            "WARNING: the boards have a newer version. If this clone is old, run `git pull` first."
+        )
+        if self._request.can_agree:
+            self._request.confirm("Install the older one?")
+
+
+def _with_new_hosts(states: Sequence[State], new: Table) -> tuple[list[State], list[str]]:
+    """Give the `new` hosts a name and an id. Return all states, and the lines for the inventory."""
+    found, lines = [one for one in states if one.board.name not in new], []
+    for state in (one for one in states if one.board.name in new):
+        names_user = "ansible_user" in new[state.board.name]
+        named, variables = new_hosts.entry(state, found, names_user=names_user)
+        found.append(named)
+        lines += inventory.host_lines(named.wanted.name, variables)
+    return found, lines

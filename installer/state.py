@@ -1,0 +1,120 @@
+"""What describe.yml has found on a board, and what the inventory wants of it."""
+
+import base64
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from installer import role
+from installer.board import Board
+
+# A table of a TOML file, or a mapping of the inventory.
+Table = Mapping[str, Any]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Wanted:
+    """From the inventory. `id` is 0 for a board that is not in it yet."""
+
+    id: int
+    name: str
+    release: str
+    settings: Table
+    clients: Sequence[Table]
+    tokens: Sequence[Table]
+    # Absolute, or relative to the playbooks. The file may be missing. "" if there is to be none.
+    tokens_path: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class State:
+    """`survey` is from the role's survey.py. `texts` are files and outputs by name, as base64."""
+
+    board: Board
+    survey: Table
+    texts: Mapping[str, str]
+    wanted: Wanted
+
+    def text(self, name: str) -> str:
+        return base64.b64decode(self.texts.get(name, "")).decode(errors="replace")
+
+    @property
+    def config(self) -> Table:
+        """Its raftpi.toml, or {}."""
+        return dict(self.survey["settings"])
+
+    @property
+    def id(self) -> int:
+        """The id with which it is installed, or 0."""
+        return int(self.config.get("node", {}).get("id", 0))
+
+    @property
+    def members(self) -> list[Table]:
+        return list(self.config.get("member", []))
+
+    @property
+    def has_data(self) -> bool:
+        return self.survey["has_data"] and not role.is_empty(self.text("status"), self.id)
+
+    @property
+    def record(self) -> Table:
+        """Its copy of the inventory, or {} if a release before 0.4.0 has installed it."""
+        return dict(role.read_record(self.texts.get("inventory.json", "")))
+
+    def stored_settings(self, number: int) -> Table | None:
+        """Return the variables of the board with this id, from this board's copy."""
+        settings: Mapping[str, Table] = self.record.get("settings", {})
+        return settings.get(str(number))
+
+    @property
+    def clients(self) -> list[Table]:
+        return list(role.installed_clients(self.survey))
+
+    @property
+    def tokens(self) -> list[Table]:
+        """Those that its gateway uses."""
+        return list(self.survey["rights"]["tokens"]) if self.has_tokens else []
+
+    @property
+    def has_tokens(self) -> bool:
+        return "tokens" in self.config.get("web", {})
+
+    @property
+    def node_keys(self) -> set[str]:
+        """The public keys of all nodes that it trusts."""
+        return {node["public"] for node in (self.survey["trusted"] or {}).get("node", [])}
+
+    def is_member(self, member: Table) -> bool:
+        """Return whether a [[member]] means this board, which may have a new SD card."""
+        if self.id:
+            return self.id == int(member["id"])
+        names = (self.board.host.partition(".")[0], self.board.facts["hostname"])
+        return address_of(member).lower() == self.board.host.lower() or member["name"] in names
+
+
+def from_description(board: Board, description: Table) -> State:
+    texts = dict(line.partition("=")[::2] for line in description["texts"])
+    wanted = Wanted(**description["wanted"])
+    return State(board=board, survey=description["survey"], texts=texts, wanted=wanted)
+
+
+def address_of(member: Table) -> str:
+    return str(member["peer"]).removeprefix("tcp://").rpartition(":")[0].strip("[]")
+
+
+def cluster_of(states: Sequence[State]) -> Table:
+    """Return the leader and the members, as the filter raftpi_cluster does."""
+    statuses = {
+        one.board.name: {"raftpi_initial_status": {"stdout": one.text("status")}} for one in states
+    }
+    return dict(role.cluster([as_member(one) for one in states], statuses))
+
+
+def as_member(state: State) -> Table:
+    return {"host": state.board.name, "id": state.wanted.id, "name": state.wanted.name}
+
+
+def current(states: Sequence[State]) -> list[State]:
+    """Return the installed boards, without removed ones, whose files are old."""
+    ids = [member["id"] for member in cluster_of(states)["members"]]
+    return [one for one in states if one.id and (one.id in ids or not ids)]

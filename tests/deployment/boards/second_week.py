@@ -1,0 +1,38 @@
+"""Steps that the tests of an owner's first hour and second week share."""
+
+import re
+import subprocess
+from collections.abc import Sequence
+
+from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.household import BOARDS, Household, cable_pulled, wait_for_leader
+from tests.deployment.boards.laptop import Laptop, as_user
+from tests.project.docs.blocks import blocks
+from tests.support.waiting import wait_until
+
+RAFTPI = "~/.local/bin/raftpi"
+
+
+def from_page(page: str, containing: str) -> str:
+    """Return commands of the manual, with the names of the household's boards."""
+    return re.sub(r"\bpi(\d)", r"pi1\1", blocks(f"docs/{page}", "sh", containing)[0])
+
+
+def replace_card(household: Household) -> None:
+    household.write_card(BOARDS[1])
+    commands = from_page("MEMBERS.md", "ssh-keygen -R")
+    assert "ssh-keygen -R pi12.local" in household.laptop.run("make boards", fails=True)
+    printed = household.laptop.answer(commands, "y")
+    assert "Copy the data to pi12" in printed
+    assert "Left to do" not in printed
+
+
+def assert_pulled_cable_is_survived(laptop: Laptop, boards: Sequence[Board]) -> None:
+    """Check that all boards have a vote, and that the others can write without the leader."""
+    assert laptop.run(f"{RAFTPI} member list").count(" voter ") == len(boards)
+    with cable_pulled(wait_for_leader(boards)):
+        laptop.run(f"{RAFTPI} put cable pulled --timeout 30")
+    check = as_user(laptop.computer, "raftpi", "status", "--check")
+    wait_until(
+        lambda: subprocess.run(check, check=False).returncode == 0, "all is well", 120, poll_s=1
+    )

@@ -1,0 +1,195 @@
+"""The owner of test_first_hour.py goes on, with the commands of the manual and under a writer."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+
+import raftpi
+from tests import ROOT
+from tests.deployment.boards.household import BOARDS, FOURTH, MAKE_BOARDS, new_household
+from tests.deployment.boards.laptop import PASSPHRASE, PASSWORD, QUESTION, USER
+from tests.deployment.boards.outage import writing
+from tests.deployment.boards.second_week import (
+    RAFTPI,
+    assert_pulled_cable_is_survived,
+    from_page,
+    replace_card,
+)
+
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
+
+OLD_VERSION, OLD_COMMIT = "0.3.0", "9fcdb11e"
+FOUR = (*BOARDS, FOURTH)
+COMMIT = "git -c user.name=Anna -c user.email=anna@example.org commit -qm release"
+# Another home directory and a fresh clone. ssh takes its files from the account's home.
+SECOND_LAPTOP = (
+    "first=$PWD; export HOME=~/second; mkdir -p ~; cd\n"
+    "[ -d raftpi ] || git clone -q $first; cd raftpi\n"
+)
+
+
+@pytest.fixture
+def household(bench, tmp_path):
+    with new_household(tmp_path) as household:
+        yield household
+
+
+def assert_is_complete(laptop, boards):
+    assert_pulled_cable_is_survived(laptop, boards)
+    laptop.run("make boards")
+    laptop.assert_no_board_changed()
+
+
+def versions(laptop):
+    nodes = json.loads(laptop.run(f"{RAFTPI} upgrade status --json 2>/dev/null"))["nodes"]
+    return {node["version"] for node in nodes}
+
+
+def check_out_the_old_release(laptop):
+    """Let the clone have the last release, and `git pull` bring today's code."""
+    archive = ["git", "archive", OLD_COMMIT]
+    (laptop.home / "old.tar").write_bytes(subprocess.check_output(archive, cwd=ROOT))
+    laptop.run(
+        "today=$(git write-tree); git rm -qrf . ':!ansible/group_vars'\n"
+        f"tar xf ~/old.tar; git add -A; {COMMIT}; git branch old\n"
+        f"git read-tree --reset -u $today; {COMMIT}; git branch -m today\n"
+        "git checkout -q old; git branch -u today"
+    )
+
+
+def test_a_cluster_of_the_last_release_is_upgraded_and_taken_back(household, table):
+    laptop, inventory = household.laptop, household.laptop.clone / "ansible/inventory.yml"
+    check_out_the_old_release(laptop)
+    laptop.run(MAKE_BOARDS)
+    fetch = SECOND_LAPTOP + "git checkout -q today\n" + from_page("OPERATIONS.md", "BOARDS='pi1")
+    with writing(table):
+        # The boards have no copy of the inventory yet.
+        config = BOARDS[0].path("/etc/raftpi/raftpi.toml")
+        text = config.read_text()
+        config.write_text(text.replace('"info"', '"debug"'))
+        assert '-level = "debug"' in laptop.run(fetch, fails=True)
+        config.write_text(text)
+        assert "{name: laptop, role: admin" in laptop.answer(fetch, "n")
+
+        printed = laptop.run(from_page("UPGRADE.md", "git pull"))
+        assert f"from {OLD_VERSION} to {raftpi.__version__}" in printed
+        assert versions(laptop) == {raftpi.__version__}
+        assert_is_complete(laptop, BOARDS)
+        inventory.write_bytes(
+            (laptop.home / "second/raftpi/ansible/inventory.draft.yml").read_bytes()
+        )
+        laptop.run("make boards")
+        laptop.assert_no_board_changed()
+
+        go_back = from_page("UPGRADE.md", "make boards raftpi_wheel")
+        assert "DOWNGRADE" in laptop.answer(go_back, "n")
+        assert versions(laptop) == {raftpi.__version__}
+        laptop.answer(go_back, "y")
+        assert versions(laptop) == {OLD_VERSION}
+        assert_pulled_cable_is_survived(laptop, BOARDS)
+
+
+def test_the_life_of_a_cluster(household, table):
+    laptop = household.laptop
+    laptop.run(f"{COMMIT}\n{MAKE_BOARDS}")
+    with writing(table):
+        replace_card(household)
+        assert_is_complete(laptop, BOARDS)
+        use_a_second_laptop(laptop)
+        assert_is_complete(laptop, BOARDS)
+        add_a_board(household)
+        assert_is_complete(laptop, FOUR)
+        remove_the_second_laptop(laptop)
+        remove_a_board(laptop)
+    rest = (*BOARDS[:2], FOURTH)
+    laptop.run(f"{RAFTPI} put mode eco; {RAFTPI} backup keys.jsonl.gz; {RAFTPI} put mode wrong")
+    laptop.run(from_page("BACKUP.md", "make boards-restore"))
+    assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"
+    assert_pulled_cable_is_survived(laptop, rest)
+
+    laptop.run(from_page("OPERATIONS.md", "make boards-uninstall raftpi_board=all"))
+    for board in rest:
+        assert not board.path("/etc/raftpi").exists()
+        assert board.path("/var/lib/raftpi/identity").exists()
+
+
+def use_a_second_laptop(laptop):
+    inventory = laptop.clone / "ansible/inventory.yml"
+    command = "logger \"{{ lookup('pipe', 'touch ~/has-run') }}\""
+    with inventory.open("a") as file:
+        file.write(f"    raftpi_notify_command: !unsafe {json.dumps(command)}  # for Bert\n")
+        file.write(f"    ansible_become_password: {json.dumps(PASSWORD)}\n")
+    assert "Change raftpi_notify_command" in laptop.run("make boards")
+    inventory.write_text(re.sub(".*ansible_become_password.*\n", "", inventory.read_text()))
+    assert BOARDS[0].attempt("grep", "-rF", PASSWORD, "/etc/raftpi").returncode == 1
+
+    printed = laptop.answer(SECOND_LAPTOP + from_page("OPERATIONS.md", "BOARDS='pi1"), "y")
+    assert printed.index("touch ~/has-run") < printed.index("[y/N]")
+    assert not (laptop.home / "second/has-run").exists()
+    assert json.dumps(command) in BOARDS[0].path("/etc/raftpi/notify.toml").read_text()
+    for prefix in ("", SECOND_LAPTOP):
+        header = "Authorization: Bearer $(cat ~/.config/raftpi/token)"
+        laptop.run(f'{prefix}{RAFTPI} put a b; curl -fsSo /dev/null -H "{header}" pi11.local:8000')
+
+    refusal = laptop.run("make boards YES=1", fails=True)
+    (line,) = re.findall(r"      - \{name: laptop-2.*\n", refusal)
+    inventory.write_text(inventory.read_text().replace("clients:\n", f"clients:\n{line}"))
+    assert "web-tokens.toml away" in refusal
+    (laptop.clone / "ansible/web-tokens.toml").unlink()
+
+
+def remove_the_second_laptop(laptop):
+    inventory = laptop.clone / "ansible/inventory.yml"
+    inventory.write_text(re.sub(".*laptop-2.*\n", "", inventory.read_text()))
+    revoke = f"{RAFTPI} web-token laptop-2 --remove --file ansible/web-tokens.toml"
+    assert "Remove the key laptop-2, the token" in laptop.answer(f"{revoke}\nmake boards", "y")
+    assert "the key laptop-2 was removed" in laptop.run(f"{SECOND_LAPTOP}make boards", fails=True)
+    laptop.run(f"{SECOND_LAPTOP}{RAFTPI} put a b", fails=True)
+    shutil.rmtree(laptop.home / "second")
+
+
+def add_a_board(household):
+    laptop, inventory = household.laptop, household.laptop.clone / "ansible/inventory.yml"
+    before = inventory.read_text()
+    household.write_card(FOURTH)
+    command = from_page("MEMBERS.md", "pi4.local")
+    laptop.answer(command, "n")
+    assert inventory.read_text() == before
+    with laptop.start(command) as interrupted:
+        interrupted.wait_for(QUESTION)
+        interrupted.type("y\n")
+        interrupted.wait_for("Unpack and compile")
+        interrupted.type("\x03")
+        assert interrupted.finish() != 0
+    assert re.sub(r"    pi14:\n(      .*\n)+", "", inventory.read_text()) == before
+    assert "pi14 has no vote" in run_without_terminal(laptop, "make boards")
+    assert "Add pi14 to the cluster" in laptop.answer(command, "y")
+
+
+def run_without_terminal(laptop, command):
+    """Nobody can type a passphrase or a password then."""
+    rules = [board.path(f"/etc/sudoers.d/{USER}") for board in FOUR]
+    for rule in rules:
+        rule.write_text(f"{USER} ALL=(ALL) NOPASSWD:ALL\n")
+    change = "ssh-keygen -qp -f ~/.ssh/id_ed25519 -P '{}' -N '{}'".format
+    printed = laptop.run(
+        f"{change(PASSPHRASE, '')}\n{command} </dev/null\n{change('', PASSPHRASE)}"
+    )
+    for rule in rules:
+        rule.unlink()
+    return printed
+
+
+def remove_a_board(laptop):
+    inventory = laptop.clone / "ansible/inventory.yml"
+    command = from_page("MEMBERS.md", "make boards-remove")
+    assert "pi13 would be removed" in laptop.run(
+        "make boards-remove raftpi_board=pi13 ARGS=--check"
+    )
+    BOARDS[2].cut_power()
+    assert "Delete pi13 from the inventory" in laptop.run(command)
+    inventory.write_text(re.sub(r"    pi13:\n(      .*\n)+", "", inventory.read_text()))
+    assert "pi13" not in laptop.run(f"{RAFTPI} member list; cat ~/.config/raftpi/trusted.toml")

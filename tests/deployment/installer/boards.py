@@ -1,0 +1,63 @@
+"""Boards as probe.yml and describe.yml report them."""
+
+import base64
+import json
+
+from installer.board import from_result
+from installer.state import from_description
+
+NOW_S = 1_800_000_000
+RELEASE = "0.4.0-aaaa"
+LAPTOP = {"name": "laptop", "role": "admin", "public": "first"}
+
+
+def probe_result(host, locks="", **facts):
+    usual = {"user": "anna", "hostname": "raspberrypi", "boot_id": host, "system": "Debian"}
+    facts = usual | {"python": "3.11", "time_s": NOW_S, "unresolved": "", "gpio": "yes"} | facts
+    login = {"rc": 0, "stdout": "".join(f"{name}={value}\r\n" for name, value in facts.items())}
+    names = {"name": host.partition(".")[0], "host": host, "address": host}
+    return names | {"user": "", "key_file": "", "login": login, "sudo": {"rc": 0, "stdout": locks}}
+
+
+def board(host, locks="", **facts):
+    return from_result(probe_result(host, locks, **facts))
+
+
+def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wanted=(), **survey):
+    """Return a board of a cluster of three, which pi1 leads, or one with a new SD card."""
+    members = [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
+    nodes = [one | {"public": f"node{one['id']}"} for one in members]
+    installed = {
+        "current": RELEASE,
+        "has_data": True,
+        "settings": {"node": {"id": number}, "cluster": {"timing": "wifi"}, "member": members},
+        "trusted": {"node": nodes, "client": [{"name": "pi1", "public": "own"}, *clients]},
+    }
+    new = {"current": "", "has_data": False, "settings": {}, "trusted": None}
+    both = {
+        "rights": {"is_by_hand": False, "clients": [], "tokens": []},
+        "units": {"raftpi-led.service": {"UnitFileState": "enabled"}},
+    }
+    record = {"settings": {}, "removed": []} | (record or {})
+    files = {} if is_new else {"status": _status(members), "inventory.json": json.dumps(record)}
+    usual = {"id": number, "name": f"pi{number}", "release": RELEASE, "settings": {}}
+    description = {
+        "survey": both | (new if is_new else installed) | survey,
+        "texts": [
+            f"{k}={base64.b64encode(v.encode()).decode()}" for k, v in (files | dict(texts)).items()
+        ],
+        "wanted": usual | {"clients": [LAPTOP], "tokens": [], "tokens_path": ""} | dict(wanted),
+    }
+    facts = {} if is_new else {"installed": "yes"}
+    return from_description(board(f"pi{number}.local", **facts), description)
+
+
+def three(**changes):
+    return [state(number, **changes) for number in (1, 2, 3)]
+
+
+def _status(members):
+    usual = {"online": True, "condition": "running", "leader": 1, "standing": "voter"}
+    first, *others = (one | usual | {"heard_us_ago": 0} for one in members)
+    times = {"quorum_silence_us": 0, "election_max_us": 1, "commit_index": 1, "term": 1}
+    return json.dumps({"nodes": [first | times | {"role": "leader", "peers": others}, *others]})

@@ -1,0 +1,206 @@
+"""What `make boards` asks, refuses and runs. test_second_week.py does it on virtual boards."""
+
+import json
+import runpy
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from installer import __main__ as command
+from installer import credentials, inventory, login, new_hosts, own_access, paths, rebuild
+from installer.playbooks import Ansible
+from installer.request import Request
+from raftpi.errors import UsageError
+from tests.deployment.installer.boards import LAPTOP, NOW_S, state, three
+
+INVENTORY = "raftpi:\n  vars:\n    raftpi_clients:\n      - {name: laptop}  # mine\n"
+OTHER = {"name": "laptop-2", "role": "admin", "public": "second"}
+RECORD = runpy.run_path(str(paths.ROLE / "filter_plugins/raftpi_record.py"))
+
+
+@pytest.fixture
+def run(monkeypatch, capsys):
+    """Return a function that gives the exit code, the playbooks and the output of a command.
+
+    The playbooks change nothing. With an `answer`, there is a terminal.
+    """
+    paths.INVENTORY.write_text(INVENTORY)
+    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
+    monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
+    monkeypatch.setattr(credentials, "public_key", lambda: LAPTOP["public"])
+
+    def run(states, words="", answer=None):
+        played = []
+        monkeypatch.setattr("sys.stdin.isatty", lambda: answer is not None)
+        monkeypatch.setattr("builtins.input", lambda _: answer)
+        monkeypatch.setattr(Ansible, "probe", lambda _: [one.board for one in states])
+        monkeypatch.setattr(Ansible, "describe", lambda *_, **__: states)
+        monkeypatch.setattr(Ansible, "play", lambda _, name, *__, **___: played.append(name))
+        return command.main(words.split()), played, "".join(capsys.readouterr())
+
+    return run
+
+
+def test_members_change_only_if_the_owner_agrees(run):
+    states = [state(1), state(2, is_new=True), state(3), state(4, is_new=True)]
+    assert run(states, answer="")[:2] == (1, [])
+    # The votes are still missing afterwards, so the plan is not complete.
+    assert run(states, answer=" Y")[:2] == run(states, "YES=1")[:2] == (1, ["replace", "add"])
+    code, played, printed = run(states, "YES=0")
+    assert (code, played) == (0, ["site"])
+    assert "pi2 has no vote" in printed
+    assert "pi4 has no vote" in printed
+
+
+def test_a_lost_majority_is_left_to_the_owner(run):
+    states = [state(1, texts={"status": ""}), state(2, is_new=True), state(3, is_new=True)]
+    code, played, printed = run(states, "YES=1")
+    assert (code, played) == (1, [])
+    assert "make boards-recover" in printed
+
+
+def test_a_stopped_cluster_needs_no_votes(run):
+    assert run(three(texts={"status": ""}), answer="n")[:2] == (0, ["site"])
+
+
+def test_no_board_is_removed(run):
+    for states, words, expected in ((three(), "pi1 PI2.local", []), (three()[:2], "", ["site"])):
+        _, played, printed = run(states, f"{words} YES=1")
+        assert played == expected
+        assert "make boards-remove raftpi_board=pi3" in printed
+
+
+def test_only_an_older_version_needs_an_answer(run):
+    assert "Upgrade pi1, pi2, pi3 from 0.3.0 to 0.4.0" in run(three(current="0.3.0-b"))[2]
+    assert run(three(current="0.3.0-b"), answer="n")[1] == ["site"]
+    assert run(three(current="0.10.0-b"), answer="n")[1] == []
+    _, played, printed = run(three(current="0.10.0-b"))
+    assert played == ["site"]
+    assert "WARNING: the boards have a newer version" in printed
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=remove", "PLAYBOOK=rotate-keys"])
+@pytest.mark.parametrize(
+    ("boards", "expected"),
+    [
+        ({"clients": [LAPTOP, OTHER]}, "- {name: laptop-2, role: admin, public: second}"),
+        ({"clients": [LAPTOP | {"role": "ordinary"}]}, "laptop was added or changed"),
+        ({"clients": [], "record": {"removed": ["first"]}}, "laptop was removed"),
+    ],
+)
+def test_an_outdated_inventory_changes_nothing(run, home, words, boards, expected):
+    (home / f"{words.partition('=')[2]}.yml").touch()
+    code, played, printed = run(three(**boards), f"{words} YES=1")
+    assert (code, played) == (1, [])
+    assert expected in printed
+    assert run(three(**boards), f"{words} FORCE=1")[0] == 0
+
+
+def test_a_key_that_this_inventory_had_can_be_removed(run):
+    run(three(wanted={"clients": [LAPTOP, OTHER]}))
+    assert run(three(clients=[LAPTOP, OTHER]), answer="n")[1] == []
+    _, played, printed = run(three(clients=[LAPTOP, OTHER]))
+    assert played == ["site"]
+    assert "Remove the key laptop-2." in printed
+
+
+def test_a_computer_gets_a_key_and_a_token_only_if_its_owner_agrees(home):
+    paths.INVENTORY.write_text(INVENTORY)
+    states = three(wanted={"tokens_path": "tokens.toml", "tokens": [{"name": "laptop-2"}]})
+    assert own_access.offer(states, Request(), offers_token=True) == ""
+    assert [path.name for path in home.iterdir()] == ["inventory.yml"]
+    assert "NAME --remove" in own_access.offer(states, Request(says_yes=True), offers_token=False)
+    assert paths.INVENTORY.read_text().startswith(
+        INVENTORY + "      - {name: laptop-3, role: admin"
+    )
+    assert 'name = "laptop-3"' in (home / "tokens.toml").read_text()
+
+
+def test_a_removed_computer_does_not_get_its_key_back():
+    states = three(record={"removed": [credentials.new_client()["public"]]})
+    assert "was removed" in own_access.offer(states, Request(says_yes=True), offers_token=True)
+    assert not paths.INVENTORY.exists()
+
+
+def test_a_new_host_gets_a_free_id_and_a_member_its_own():
+    for number, is_new, expected in ((7, True, 4), (3, True, 3), (3, False, 3)):
+        new = state(number, is_new=is_new, wanted={"id": 0})
+        assert new_hosts.entry(new, three()[:2], names_user=False)[1]["raftpi_id"] == expected
+
+
+def test_a_board_of_another_cluster_is_not_added():
+    foreign = state(4, trusted={"node": [{"public": "other"}]})
+    with pytest.raises(UsageError, match="another cluster"):
+        new_hosts.entry(foreign, three(), names_user=False)
+
+
+def test_only_settings_are_taken_from_a_board():
+    foreign = dict.fromkeys(
+        ["ansible_ssh_common_args", "raftpi_cable_command", "raftpi_wheel"], "x"
+    )
+    record = {"settings": dict.fromkeys("123", foreign | {"raftpi_chaos": True})}
+    text = inventory.text(rebuild.hosts(three(record=record)[:2]), [LAPTOP], "")
+    group = yaml.safe_load(text)["raftpi"]
+    assert group["vars"] == {
+        "ansible_user": "anna",
+        "raftpi_chaos": True,
+        "raftpi_clients": [LAPTOP],
+    }
+    assert group["hosts"]["pi3"] == {"ansible_host": "pi3.local", "raftpi_id": 3}
+
+
+@pytest.mark.parametrize(
+    "change", [{"peer": "tcp://-oProxyCommand=x:1"}, {"name": "{{ 1 }}"}, {"name": "localhost"}]
+)
+def test_a_member_cannot_choose_what_this_computer_runs(change):
+    with pytest.raises(UsageError, match="invalid member"):
+        rebuild.host(state(1).members[1] | change, None, state(1))
+
+
+def test_a_board_keeps_its_address_if_the_owner_types_another():
+    first = replace(state(1), board=replace(state(1).board, host="192.0.2.1"))
+    variables = rebuild.hosts([first])["pi1"]
+    assert (variables["ansible_host"], variables["raftpi_address"]) == ("192.0.2.1", "pi1.local")
+
+
+@pytest.mark.parametrize("change", [{"clients": []}, {"record": {"settings": {"1": {}}}}])
+def test_boards_that_differ_give_no_inventory(change):
+    with pytest.raises(UsageError, match=r"pi1\.local, pi3\.local against pi2\.local"):
+        rebuild.hosts([state(1), state(2, **change), state(3)])
+
+
+@pytest.mark.parametrize(
+    ("path", "before", "after", "stops"),
+    [
+        ("/etc/raftpi/raftpi.toml", "a = 1\nb = 2", "a = 1", True),
+        ("/etc/raftpi/raftpi.toml", "# old\na = 1", "# new\na = 1", False),
+        ("/etc/systemd/system/raftpi.service", "A=1", "A=2", False),
+        ("/etc/NetworkManager/conf.d/raftpi.conf", "a=1", "a=1\nb=2", False),
+        ("/etc/NetworkManager/conf.d/raftpi.conf", "", "a=1", True),
+        ("/etc/systemd/system.conf.d/raftpi.conf", "A=10s", "A=14s", True),
+        ("", {}, {"path": "/etc/systemd/journald.conf.d/raftpi.conf", "state": "absent"}, True),
+    ],
+)
+def test_a_lost_setting_stops_the_rebuild_and_a_new_release_does_not(path, before, after, stops):
+    diff = {"host": "pi1", "before_header": path, "before": before, "after": after}
+    assert bool(rebuild.changed_settings([diff])) is stops
+
+
+def test_the_boards_store_each_variable_that_is_not_for_one_run():
+    text = (paths.ROLE / "defaults/main.yml").read_text().partition("# --- single playbooks")[0]
+    others = {
+        name.removeprefix("raftpi_") for name in yaml.safe_load(text).keys() - RECORD["SETTINGS"]
+    }
+    assert others == {"wheel", "clients", "web_tokens", "strict", "restart_anyway"}
+
+
+def test_the_copy_keeps_absent_boards_and_removed_keys():
+    old = {"settings": {"1": {}, "2": {"raftpi_chaos": True}, "9": {}}, "removed": ["a", "b"]}
+    part = {"id": 1, "member_ids": [1, 2], "settings": {"raftpi_web": True}, "has_access": ["b"]}
+    new = RECORD["record"]([part | {"old": old, "had_access": ["c"]}])
+    assert new["settings"] == {"1": {"raftpi_web": True}, "2": {"raftpi_chaos": True}}
+    assert new["removed"] == ["a", "c"]
+    assert json.dumps(RECORD["record"]([part | {"old": new, "had_access": ["b"]}])) == json.dumps(
+        new
+    )
