@@ -21,7 +21,7 @@ case "$*" in
     *base_prefix*) cat {machine}/base ;;
     "-m venv "*) echo "venv $3" >>{machine}/asked; mkdir -p "$3/bin"
         cp "$0" "$3/bin/python"; touch "$3/pyvenv.cfg" ;;
-    "-m pip "*) echo "pip $*" >>{machine}/asked ;;
+    "-m pip "*) echo "pip $*" >>{machine}/asked; [ ! -e {machine}/offline ] ;;
     *) echo "unexpected: $*" >&2; exit 99 ;;
 esac
 """
@@ -125,7 +125,19 @@ def test_a_new_wheel_keeps_the_command_of_the_owner(machine: Machine) -> None:
     calls = machine.calls()
     (machine.repository / "pyproject.toml").write_text("# a new release")
     machine.make("wheel")
-    assert machine.calls() == calls
+    assert machine.calls() == calls[1:]
+
+
+def test_the_command_of_the_owner_stays_without_internet(machine: Machine) -> None:
+    machine.make("boards")
+    command = machine.repository / ".venv/bin/raftpi"
+    command.touch()
+    (machine.repository / "pyproject.toml").write_text("# a new release")
+    machine.add_mark("offline")
+    for _ in range(2):
+        done = machine.make("boards")
+        assert (done.returncode, command.exists()) == (0, True)
+        assert "could not be updated" in done.stderr
 
 
 def test_a_change_of_pyproject_creates_it_again(machine: Machine) -> None:
