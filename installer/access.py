@@ -1,7 +1,7 @@
 """Compare the client keys and tokens of the inventory with those of the boards.
 
 An entry that only the boards have was deleted here on purpose, or added on another computer. So
-this clone keeps the hashes of all entries that its inventory has had. The boards keep what was
+this clone keeps the hashes of the entries that its inventory has had. The boards keep what was
 removed.
 """
 
@@ -39,15 +39,23 @@ def check(states: Sequence[State]) -> None:
         raise UsageError("\n".join([head, *yaml_text.indented([*dict.fromkeys(found)]), last]))
 
 
-def remember(entries: Iterable[Table]) -> None:
-    """Note that the inventory has these entries. Raises OSError."""
-    hashes = _known() | {*map(_hash, entries)}
+def remember(entries: Iterable[Table], *, are_applied: bool = False) -> None:
+    """Note that the inventory has these entries. Raises OSError.
+
+    When they `are_applied`, earlier ones are forgotten: only another computer can bring them back.
+    """
+    hashes = {*map(_hash, entries)} | (set() if are_applied else _known())
     if hashes != _known():
         replace_file(paths.KNOWN_ACCESS, "".join(f"{one}\n" for one in sorted(hashes)).encode())
 
 
 def wanted(states: Sequence[State]) -> list[Table]:
-    return [one for state in states for one in (*state.wanted.clients, *state.wanted.tokens)]
+    keys = [one for state in with_keys(states) for one in state.wanted.clients]
+    return keys + [one for state in states for one in state.wanted.tokens]
+
+
+def with_keys(states: Sequence[State]) -> list[State]:
+    return [state for state in states if not state.wanted.is_insecure]
 
 
 def removed_identities(states: Sequence[State]) -> set[str]:
@@ -71,7 +79,7 @@ def label(entry: Table) -> str:
 def _replaced(states: Sequence[State]) -> list[Table]:
     """Return the entries in those files of the boards that the playbook replaces."""
     tokens = [one for state in states if state.wanted.tokens_path for one in state.tokens]
-    return [one for state in states for one in state.clients] + tokens
+    return [one for state in with_keys(states) for one in state.clients] + tokens
 
 
 def _remedy(entry: Table, for_key: str, states: Sequence[State]) -> str:

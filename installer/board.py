@@ -20,6 +20,7 @@ class Board:
     host: str
     address: str
     facts: Mapping[str, str]
+    aliases: tuple[str, ...] = ()  # its raftpi_id and raftpi_name
     user: str = ""
     key_file: str = ""
     login_error: str = ""
@@ -45,6 +46,11 @@ class Board:
         return bool(self.login_error) and not self.refuses_key and not self.has_new_host_key
 
     @property
+    def is_usable(self) -> bool:
+        """Whether playbooks can run on it."""
+        return not self.sudo_error and bool(self.facts.get("python"))
+
+    @property
     def is_installed(self) -> bool:
         return "installed" in self.facts
 
@@ -58,8 +64,12 @@ def from_result(result: Mapping[str, Any], *, has_password: bool = False) -> Boa
     login_error = _error(login)
     output = "" if login_error else login["stdout"]
     facts = dict(re.findall(r"^(\w+)=([^\r\n]*)", output, re.MULTILINE))
+    if not login_error and not re.fullmatch(r"\w[\w.@-]*", facts.get("user", "")):
+        # It becomes an argument of ssh.
+        login_error, facts = f"it reports the user name {facts.get('user')!a}", {}
     return Board(
         name=result["name"],
+        aliases=tuple(result["aliases"]),
         host=result["host"],
         address=result["address"],
         user=result["user"],

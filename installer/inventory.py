@@ -59,7 +59,6 @@ def write(content: str) -> None:
     path = paths.INVENTORY.resolve()
     mode = path.stat().st_mode & 0o777 if path.exists() else 0o600
     replace_file(path, content.encode(errors="surrogateescape"), mode=mode)
-    print(f"Wrote {paths.INVENTORY}.", flush=True)
 
 
 def parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:

@@ -55,10 +55,10 @@ def wait_until_ready(ansible: Ansible, boards: list[Board], if_lost: str) -> Non
 
 
 def reached(boards: list[Board]) -> list[Board]:
-    """Return the boards that accept the login, and warn of the others. Raises UsageError."""
-    found = [board for board in boards if not board.login_error]
+    """Return the boards that can be used, and warn of the others. Raises UsageError."""
+    found = [board for board in boards if board.is_usable]
     problems = checks.login_problems(boards)
-    if not found or any(board.sudo_error for board in found):
+    if not found:
         raise UsageError("\n\n".join([*problems, LAST_LINE]))
     for problem in problems:
         print(f"WARNING: {problem}")

@@ -39,7 +39,7 @@ def entry(new: State, others: Sequence[State], *, names_user: bool) -> tuple[Sta
     `others` are the boards of the inventory. Another computer may have added this one already.
     """
     installed = current(others)
-    is_foreign = not any(one.node_keys & new.node_keys for one in installed) and new.node_keys
+    is_foreign = not any(_peers(one) & _peers(new) for one in installed)
     listed = {one.wanted.id for one in others}
     if new.id and (is_foreign or new.id in listed):
         raise UsageError(
@@ -60,6 +60,11 @@ def entry(new: State, others: Sequence[State], *, names_user: bool) -> tuple[Sta
         variables = inventory.host(new.board, number, with_user=names_user or not new.board.user)
     wanted = replace(new.wanted, id=variables["raftpi_id"], name=name)
     return replace(new, board=replace(new.board, name=name), wanted=wanted), variables
+
+
+def _peers(state: State) -> set[str]:
+    """Return the nodes that a board knows: their keys, or in an insecure network the addresses."""
+    return state.node_keys or {member["peer"] for member in state.members}
 
 
 def _means(host: str, board: Board) -> bool:

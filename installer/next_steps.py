@@ -58,7 +58,7 @@ def report(states: Sequence[State], advice: str) -> str:
         )
     left = plan.left_to_do(states)
     is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
-    if not has_access:
+    if not has_access and not source.wanted.is_insecure:
         left.append(NO_ACCESS)
     elif is_healthy and not left:
         parts.append(COMMANDS)

@@ -3,7 +3,8 @@
 import hashlib
 import itertools
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 
 from installer import access, credentials, inventory, next_steps, paths, rebuild, role, yaml_text
@@ -12,6 +13,9 @@ from installer.state import State, current
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
 from raftpi.web.tokens import read_tokens
+
+# Returns the states again, after a change of the inventory.
+Describe = Callable[[], Sequence[State]]
 
 REMOVE_LOST = """\
 This computer is {name}. If another one is lost, delete its SSH key in ~/.ssh/authorized_keys on
@@ -36,7 +40,9 @@ def fetch_tokens(states: Sequence[State]) -> bool:
     return bool(missing)
 
 
-def offer(states: Sequence[State], request: Request, *, offers_token: bool) -> str:
+def offer(
+    states: Sequence[State], request: Request, describe: Describe, *, offers_token: bool
+) -> str:
     """Add what this computer lacks, if the owner agrees. Return advice for the end, or "".
 
     A computer with a key gets a token only with `offers_token`: its owner may keep one elsewhere.
@@ -45,29 +51,33 @@ def offer(states: Sequence[State], request: Request, *, offers_token: bool) -> s
     key, files = credentials.public_key(), _token_files(states)
     if key in access.removed_identities(states) - listed.keys():
         return f"The key {credentials.key_path()} was removed. To get a new one, move it away."
-    needs_key = key not in listed
+    needs_key = key not in listed and bool(access.with_keys(states))
     needs_token = len(files) == 1 and _token_hash() not in listed and (needs_key or offers_token)
     name = _unused_name(states)
     parts = " and ".join(["a key"] * needs_key + ["a token"] * needs_token)
     if not parts or not request.agrees(f"Add {parts} for this computer, as the admin {name}?"):
         return ""
-    text = _with_key(name, states) if needs_key else ""
     if needs_token:
         credentials.create_token(files[0], name)
     if needs_key:
-        inventory.write(text)
+        _add_key(name, states, describe)
     remove_token = "".join(
         f"    raftpi web-token NAME --remove --file {os.path.relpath(path)}\n" for path in files
     )
     return REMOVE_LOST.format(name=name, remove_token=remove_token)
 
 
-def _with_key(name: str, states: Sequence[State]) -> str:
-    line = f"- {yaml_text.value(credentials.new_client(name))}"
-    text = inventory.read()
-    if any(str(one["name"]) not in text for state in states for one in state.wanted.clients):
-        raise UsageError(f"raftpi_clients is in another file. Add this to it:\n    {line}")
-    return yaml_text.inserted(text, ["vars", "raftpi_clients"], [line])
+def _add_key(name: str, states: Sequence[State], describe: Describe) -> None:
+    client, before = credentials.new_client(name), inventory.read()
+    line = f"- {yaml_text.value(client)}"
+    expected = [[*state.wanted.clients, client] for state in states]
+    with ExitStack() as undo:
+        inventory.write(yaml_text.inserted(before, ["vars", "raftpi_clients"], [line]))
+        undo.callback(inventory.write, before)
+        # A list in another group or file would hide this one, or be hidden by it.
+        if [state.wanted.clients for state in describe()] != expected:
+            raise UsageError(f"raftpi_clients is in another place. Add this there:\n    {line}")
+        undo.pop_all()
 
 
 def _token_files(states: Sequence[State]) -> list[Path]:

@@ -33,7 +33,7 @@ class Ansible:
 
     def probe(self) -> list[Board]:
         """Try to log in to all boards at the same time."""
-        results = self._report("probe.yml")
+        results = self._report(str(paths.INSTALLER / "probe.yml"))
         return [from_result(one, has_password=bool(self.sudo_password)) for one in results]
 
     def describe(self, boards: Sequence[Board], *, with_verdict: bool = False) -> list[State]:
@@ -61,7 +61,7 @@ class Ansible:
     def _report(self, playbook: str, *options: str) -> Any:
         with tempfile.TemporaryDirectory() as directory:
             report = Path(directory, "report.json")
-            words = [str(paths.INSTALLER / playbook), *options, *_extra(report=str(report))]
+            words = [playbook, *options, *_extra(report=str(report))]
             self._run_with_log(words, QUIET)
             if not report.exists():
                 raise UsageError(f"Ansible has found no boards in {paths.INVENTORY}.")

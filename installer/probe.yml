@@ -28,7 +28,7 @@
       become_flags: -H -S -n -k
       vars:
         # Ansible knows a wrong password only by the English message.
-        ansible_sudo_exe: env LC_ALL=C sudo
+        ansible_sudo_exe: env LC_ALL=C {{ hostvars[inventory_hostname].ansible_sudo_exe | default(ansible_become_exe) | default('sudo') }}
       register: probe_sudo
       changed_when: false
       ignore_errors: true
@@ -38,6 +38,7 @@
       ansible.builtin.set_fact:
         probe_result:
           name: "{{ inventory_hostname }}"
+          aliases: ["{{ raftpi_id | default('') | string }}", "{{ raftpi_name | default('') | string }}"]
           host: "{{ ansible_host | default(inventory_hostname) }}"
           address: "{{ probe_address }}"
           user: "{{ ansible_user | default('', true) }}"

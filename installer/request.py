@@ -1,7 +1,6 @@
 """What the owner has typed after `make`, and her answers to questions."""
 
 import re
-import shlex
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,6 +13,8 @@ from raftpi.errors import UsageError
 
 OWN_VARIABLES = ("PLAYBOOK", "BOARDS", "ARGS", "YES", "FORCE", "PYTHON", "VENV")
 PATH_VARIABLES = ("raftpi_wheel", "raftpi_backup_file")
+# Others could change the inventory or the login, after the installer has checked them.
+OPTIONS = re.compile(r"((--check|--diff|-v+|--limit[ =]\S+) )*")
 YES = ("1", "y", "yes", "true")
 
 
@@ -60,12 +61,14 @@ def parse(words: Sequence[str]) -> Request:
     playbook = given.get("PLAYBOOK", "")
     if playbook:
         _check_playbook(playbook, given.keys() - variables.keys())
-    elif given.get("ARGS"):
+    elif given.get("ARGS") or any("--check" in value for value in given.values()):
         raise UsageError("Only a single playbook takes ARGS, as in: make boards-site ARGS=--check")
-    try:
-        options = shlex.split(given.get("ARGS", ""))
-    except ValueError as error:
-        raise UsageError(f"ARGS: {error}") from None
+    options = given.get("ARGS", "").split()
+    if not OPTIONS.fullmatch("".join(f"{word} " for word in options)):
+        raise UsageError(
+            "ARGS takes --check, --diff, --limit NAMES and -v. Write a variable as NAME=VALUE, "
+            "without ARGS. For a vault, set ANSIBLE_VAULT_PASSWORD_FILE."
+        )
     return Request(
         playbook=playbook,
         targets=inventory.parse_targets(names),
@@ -78,7 +81,7 @@ def parse(words: Sequence[str]) -> Request:
 
 def _check_playbook(playbook: str, names: set[str]) -> None:
     known = sorted(path.stem for path in paths.PLAYBOOKS.glob("*.yml"))
-    known = [name for name in known if not name.startswith("inventory")]
+    known = [name for name in known if not name.startswith(("inventory", "describe"))]
     if playbook not in known:
         raise UsageError(f"There is no playbook {playbook}, only: {', '.join(known)}")
     # Otherwise `make boards-stop BOARD=pi3` would stop all boards.

@@ -4,6 +4,7 @@ import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from installer import (
@@ -80,7 +81,7 @@ class Session:
         for playbook in votes or ["site"]:
             self._ansible.play(playbook)
 
-        states = self._ansible.describe([one.board for one in states], with_verdict=True)
+        states = self._describe_result([one.board for one in states])
         print(f"\n{next_steps.report(states, self._advice)}")
         return not (votes and plan.without_vote(states))
 
@@ -89,25 +90,36 @@ class Session:
         request = self._request
         if not inventory.exists():
             raise UsageError(f"There is no {paths.INVENTORY} yet. {inventory.USAGE}")
-        boards = login.reached(self._log_in([paths.INVENTORY]))
+        listed, given = self._log_in([paths.INVENTORY]), request.variables.get("raftpi_board", "")
+        named = given and next((one.name for one in listed if given in one.aliases), given)
+        # A board is often removed because its files cannot be read.
+        leaving = named if request.playbook == "remove" else ""
+        boards = [one for one in login.reached(listed) if one.name != leaving]
         changes_keys = request.playbook in (*INSTALLING, "remove")
         if changes_keys:
-            # A board is often removed because its files cannot be read.
-            leaving = request.playbook == "remove" and request.variables.get("raftpi_board")
-            boards = [one for one in boards if one.name != leaving and one.facts["python"]]
             states = self._describe_and_check(boards, offers_access=False)
             if request.playbook in INSTALLING and plan.is_downgrade(states):
                 print("\n".join(plan.release_steps(states)))
                 self._confirm_downgrade()
-        options = list(request.options)
-        if request.playbook in ("stop", "start") and "raftpi_board" in request.variables:
-            options += ["--limit", request.variables["raftpi_board"]]
+        limit = ["--limit", named] if named and request.playbook in ("stop", "start") else []
         shows_all = bool(request.options) or request.playbook == "demo"
-        self._ansible.play(request.playbook, options, shows_all=shows_all)
-        if changes_keys:
-            boards = [one for one in self._ansible.probe() if one.is_installed]
-            boards = [one for one in boards if one.name != leaving]
-            next_steps.use_cluster(self._ansible.describe(boards))
+        failure = None
+        try:
+            self._ansible.play(request.playbook, [*request.options, *limit], shows_all=shows_all)
+        except UsageError as error:
+            # One board that is off is enough for this. The others may have new keys.
+            failure = error
+        if changes_keys and "--check" not in request.options:
+            boards = [b for b in self._ansible.probe() if b.is_usable and b.name != leaving]
+            next_steps.use_cluster(self._describe_result(boards))
+        if failure:
+            raise failure
+
+    def _describe_result(self, boards: Sequence[Board]) -> list[State]:
+        states = self._ansible.describe(boards, with_verdict=not self._request.playbook)
+        if states and access.changes(states) == ([], []):
+            access.remember(access.wanted(states), are_applied=True)
+        return states
 
     def _log_in(self, inventories: Sequence[Path]) -> list[Board]:
         if not self._ansible.inventories:
@@ -133,6 +145,7 @@ class Session:
         client, tokens = credentials.new_client(), credentials.free_tokens_path()
         credentials.create_token(tokens)
         inventory.write(inventory.text(inventory.first_hosts(boards), [client], tokens.name))
+        print(f"Wrote {paths.INVENTORY}.")
 
     def _rebuild_inventory(self, states: Sequence[State]) -> None:
         print("The boards have raftpi already. Rebuilding the inventory from their files.")
@@ -144,7 +157,6 @@ class Session:
             replace_file(tokens, tokens_text.encode(), mode=0o600)
         text = inventory.text(hosts, source.clients, tokens.name if tokens_text else "")
         credentials.save(paths.DRAFT, text.encode())
-        access.remember([*source.clients, *source.tokens])
 
         names = {variables["raftpi_id"]: name for name, variables in hosts.items()}
         boards = [replace(one.board, name=names[one.id]) for one in installed]
@@ -158,20 +170,25 @@ class Session:
         self._request.confirm("Use this inventory, and add a key and a token for this computer?")
         inventory.write(text)
         paths.DRAFT.unlink()
+        access.remember([*source.clients, *source.tokens])
         self._ansible.inventories = [paths.INVENTORY]
         agreed = replace(self._request, says_yes=True)
-        self._advice = own_access.offer(self._ansible.describe(boards), agreed, offers_token=True)
+        describe = partial(self._ansible.describe, boards)
+        self._advice = own_access.offer(describe(), agreed, describe, offers_token=True)
 
     def _describe_and_check(self, boards: Sequence[Board], *, offers_access: bool) -> list[State]:
         """Return the states, when the inventory has all its files and is not outdated."""
-        states = self._ansible.describe(boards)
+        describe = partial(self._ansible.describe, boards)
+        states = describe()
         if has_fetched := own_access.fetch_tokens(states):
-            states = self._ansible.describe(boards)
+            states = describe()
         if not self._request.is_forced:
             access.check(states)
         if offers_access:
-            self._advice = own_access.offer(states, self._request, offers_token=has_fetched)
-            states = self._ansible.describe(boards) if self._advice else states
+            self._advice = own_access.offer(
+                states, self._request, describe, offers_token=has_fetched
+            )
+            states = describe() if self._advice else states
         access.remember(access.wanted(states))
         return states
 

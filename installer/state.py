@@ -20,6 +20,7 @@ class Wanted:
     name: str
     release: str
     settings: Table
+    is_insecure: bool
     clients: Sequence[Table]
     tokens: Sequence[Table]
     # Absolute, or relative to the playbooks. The file may be missing. "" if there is to be none.

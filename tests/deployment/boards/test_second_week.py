@@ -26,7 +26,7 @@ FOUR = (*BOARDS, FOURTH)
 COMMIT = "git -c user.name=Anna -c user.email=anna@example.org commit -qm release"
 # Another home directory and a fresh clone. ssh takes its files from the account's home.
 SECOND_LAPTOP = (
-    "first=$PWD; export HOME=~/second; mkdir -p ~; cd\n"
+    "first=$PWD; export HOME=~/second; mkdir -p ~; cd; ln -sfn ../.ssh .ssh\n"
     "[ -d raftpi ] || git clone -q $first; cd raftpi\n"
 )
 

@@ -15,7 +15,7 @@ def probe_result(host, locks="", **facts):
     usual = {"user": "anna", "hostname": "raspberrypi", "boot_id": host, "system": "Debian"}
     facts = usual | {"python": "3.11", "time_s": NOW_S, "unresolved": "", "gpio": "yes"} | facts
     login = {"rc": 0, "stdout": "".join(f"{name}={value}\r\n" for name, value in facts.items())}
-    names = {"name": host.partition(".")[0], "host": host, "address": host}
+    names = {"name": host.partition(".")[0], "host": host, "address": host, "aliases": [host[2:3]]}
     return names | {"user": "", "key_file": "", "login": login, "sudo": {"rc": 0, "stdout": locks}}
 
 
@@ -41,6 +41,7 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     record = {"settings": {}, "removed": []} | (record or {})
     files = {} if is_new else {"status": _status(members), "inventory.json": json.dumps(record)}
     usual = {"id": number, "name": f"pi{number}", "release": RELEASE, "settings": {}}
+    usual["is_insecure"] = False
     description = {
         "survey": both | (new if is_new else installed) | survey,
         "texts": [

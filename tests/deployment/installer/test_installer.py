@@ -127,6 +127,10 @@ def test_the_last_step_contacts_this_cluster_and_reports_a_failure(home, monkeyp
     assert "pull a cable" not in text
 
 
+def test_a_board_cannot_choose_an_option_of_ssh():
+    assert not board("a", user="a -oProxyCommand=x").is_usable
+
+
 def test_sudo_may_speak_any_language():
     result = probe_result("a", sudo="yes")
     result["sudo"] = {"rc": 1, "stdout": "sudo: Ein Passwort ist notwendig"}
@@ -163,6 +167,8 @@ def test_ansible_gets_a_locale_that_exists(own, used):
         ("PLAYBOOK=stop raftpi_bord=pi3", "did you mean raftpi_board"),
         ("PLAYBOOK=stop raftpi_board=", "is empty"),
         ("PLAYBOOK=inventory.example", "only: add, demo, readdress"),
+        ("PLAYBOOK=site ARGS=-iother.yml", "ARGS takes"),
+        ("ARG=--check", "make boards-site ARGS=--check"),
         ("ARGS=--check", "make boards-site ARGS=--check"),
     ],
 )
@@ -180,9 +186,10 @@ def make(*words):
     )
 
 
-def test_make_passes_variables_as_they_are_typed():
+def test_make_passes_variables_as_they_are_typed(monkeypatch):
+    monkeypatch.setenv("ARGS", "--check")
     printed = make("boards-restore", "-e", 'raftpi_backup_file=Anna\'s "keys" `1`').stdout
-    assert "<PLAYBOOK=restore>" in printed
+    assert "<PLAYBOOK=restore><ARGS=--check>" in printed
     assert '<raftpi_backup_file=Anna\'s "keys" `1`>' in printed
 
 

@@ -1,6 +1,7 @@
 """What `make boards` asks, refuses and runs. test_second_week.py does it on virtual boards."""
 
 import json
+import re
 import runpy
 from dataclasses import replace
 
@@ -108,18 +109,49 @@ def test_a_key_that_this_inventory_had_can_be_removed(run):
 def test_a_computer_gets_a_key_and_a_token_only_if_its_owner_agrees(home):
     paths.INVENTORY.write_text(INVENTORY)
     states = three(wanted={"tokens_path": "tokens.toml", "tokens": [{"name": "laptop-2"}]})
-    assert own_access.offer(states, Request(), offers_token=True) == ""
+    assert own_access.offer(states, Request(), list, offers_token=True) == ""
     assert [path.name for path in home.iterdir()] == ["inventory.yml"]
-    assert "NAME --remove" in own_access.offer(states, Request(says_yes=True), offers_token=False)
+    after = three(wanted={"clients": [LAPTOP, credentials.new_client("laptop-3")]})
+    advice = own_access.offer(states, Request(says_yes=True), lambda: after, offers_token=False)
+    assert "NAME --remove" in advice
     assert paths.INVENTORY.read_text().startswith(
         INVENTORY + "      - {name: laptop-3, role: admin"
     )
     assert 'name = "laptop-3"' in (home / "tokens.toml").read_text()
 
 
+def test_a_new_key_hides_no_clients_of_another_group():
+    paths.INVENTORY.write_text(INVENTORY)
+    after = three(wanted={"clients": [credentials.new_client("laptop-2")]})
+    with pytest.raises(UsageError, match="in another place"):
+        own_access.offer(three(), Request(says_yes=True), lambda: after, offers_token=False)
+    assert paths.INVENTORY.read_text() == INVENTORY
+
+
+def test_a_role_that_was_taken_back_elsewhere_is_not_given_again(run):
+    ordinary = [LAPTOP | {"role": "ordinary"}]
+    run(three(clients=ordinary, wanted={"clients": ordinary}))
+    run(three())
+    assert "is outdated" in run(three(clients=ordinary))[2]
+
+
+def test_an_insecure_network_needs_no_key(run):
+    code, _, printed = run(three(trusted=None, wanted={"is_insecure": True}), "YES=1")
+    assert code == 0
+    assert not re.search(r"\bkey\b", printed)
+
+
+def test_a_board_whose_sudo_fails_can_be_removed(run, home):
+    (home / "remove.yml").touch()
+    failing = replace(state(3), board=replace(state(3).board, sudo_error="Input/output error"))
+    assert run([*three()[:2], failing], "PLAYBOOK=remove raftpi_board=3")[:2] == (0, ["remove"])
+
+
 def test_a_removed_computer_does_not_get_its_key_back():
     states = three(record={"removed": [credentials.new_client()["public"]]})
-    assert "was removed" in own_access.offer(states, Request(says_yes=True), offers_token=True)
+    assert "was removed" in own_access.offer(
+        states, Request(says_yes=True), list, offers_token=True
+    )
     assert not paths.INVENTORY.exists()
 
 
@@ -129,8 +161,9 @@ def test_a_new_host_gets_a_free_id_and_a_member_its_own():
         assert new_hosts.entry(new, three()[:2], names_user=False)[1]["raftpi_id"] == expected
 
 
-def test_a_board_of_another_cluster_is_not_added():
-    foreign = state(4, trusted={"node": [{"public": "other"}]})
+@pytest.mark.parametrize("trusted", [{"node": [{"public": "other"}]}, None])
+def test_a_board_of_another_cluster_is_not_added(trusted):
+    foreign = state(4, trusted=trusted)
     with pytest.raises(UsageError, match="another cluster"):
         new_hosts.entry(foreign, three(), names_user=False)
 
@@ -204,3 +237,9 @@ def test_the_copy_keeps_absent_boards_and_removed_keys():
     assert json.dumps(RECORD["record"]([part | {"old": new, "had_access": ["b"]}])) == json.dumps(
         new
     )
+
+
+def test_a_board_knows_its_own_settings_best():
+    usual = {"member_ids": [1, 2], "settings": None, "had_access": [], "has_access": []}
+    parts = [usual | {"id": n, "old": {"settings": dict.fromkeys("12", n)}} for n in (1, 2)]
+    assert RECORD["record"](parts)["settings"] == {"1": 1, "2": 2}

@@ -70,6 +70,11 @@ def record(boards):
         settings |= board["old"].get("settings", {})
         had_access |= {*board["old"].get("removed", []), *board["had_access"]}
         has_access |= {*board["has_access"]}
+    for board in boards:
+        # Others may have missed a run with --limit.
+        settings |= {
+            n: s for n, s in board["old"].get("settings", {}).items() if n == str(board["id"])
+        }
     ids = {str(number) for board in boards for number in board["member_ids"]}
     settings = {number: one for number, one in settings.items() if number in ids}
     settings |= {str(one["id"]): one["settings"] for one in boards if one["settings"] is not None}

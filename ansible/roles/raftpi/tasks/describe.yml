@@ -10,7 +10,7 @@
 
 - name: Get the status of the cluster, and read the files that the survey does not return whole
   ansible.builtin.shell: |
-    echo "status=$({{ raftpi_status_command }} | base64 -w 0)"
+    echo "status=$({{ raftpi_status_command | split | map('quote') | join(' ') }} | base64 -w 0)"
     {% if raftpi_with_verdict | default(false) %}
     echo "verdict=$(/usr/local/bin/raftpi status --check | base64 -w 0)"
     {% endif %}
@@ -32,13 +32,11 @@
         name: "{{ raftpi_name | default(inventory_hostname, true) | string }}"
         release: "{{ raftpi_release if raftpi_wheel else '' }}"
         settings: "{{ raftpi_given_settings }}"
+        is_insecure: "{{ raftpi_insecure_network | bool }}"
         clients: "{{ raftpi_listed_clients }}"
         tokens_path: "{{ raftpi_tokens_path or raftpi_web_tokens if raftpi_has_token_file else '' }}"
         tokens: >-
           {{ (raftpi_listed_clients | raftpi_wanted_rights(lookup('ansible.builtin.file', raftpi_tokens_path)
           if raftpi_has_token_file and raftpi_tokens_path else '')).tokens }}
   vars:
-    # Where site.yml finds it. This playbook is in another directory.
-    raftpi_tokens_path: >-
-      {{ query('ansible.builtin.first_found', files=[raftpi_web_tokens], skip=true,
-      paths=[role_path ~ '/files', raftpi_repository ~ '/ansible/files', raftpi_repository ~ '/ansible']) | first | default('') }}
+    raftpi_tokens_path: "{{ query('ansible.builtin.first_found', files=[raftpi_web_tokens], skip=true) | first | default('') }}"

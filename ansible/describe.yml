@@ -1,5 +1,6 @@
 ---
-# Writes what the boards have and what the inventory wants to the file `report`, for state.py.
+# Only for `make boards`: writes what the boards have and what the inventory wants to the file `report`.
+# It is beside site.yml, so that relative paths in the inventory mean the same.
 - name: Compare the boards with the inventory
   hosts: raftpi
   gather_facts: false
@@ -8,10 +9,10 @@
   tasks:
     - name: Describe the board
       ansible.builtin.include_role:
-        name: "{{ playbook_dir }}/../ansible/roles/raftpi"
+        name: raftpi
         tasks_from: describe
 
 - name: Write the report
-  ansible.builtin.import_playbook: report.yml
+  ansible.builtin.import_playbook: ../installer/report.yml
   vars:
     fact: raftpi_description
