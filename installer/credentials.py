@@ -50,6 +50,7 @@ def free_tokens_path(text: str = "") -> Path:
 
 def create_token(hashes: Path, name: str = CLIENT_NAME) -> None:
     """Create a token, and add it to a token file. Raises KeyProblem and OSError."""
+    token_path().parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     save(token_path(), f"{add_token(hashes, name, ADMIN)}\n".encode())
 
 

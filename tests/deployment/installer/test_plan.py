@@ -111,8 +111,11 @@ def test_a_computer_gets_a_key_and_a_token_only_if_its_owner_agrees(home):
     states = three(wanted={"tokens_path": "tokens.toml", "tokens": [{"name": "laptop-2"}]})
     assert own_access.offer(states, Request(), list, offers_token=True) == ""
     assert [path.name for path in home.iterdir()] == ["inventory.yml"]
-    after = three(wanted={"clients": [LAPTOP, credentials.new_client("laptop-3")]})
-    advice = own_access.offer(states, Request(says_yes=True), lambda: after, offers_token=False)
+
+    def describe():
+        return three(wanted={"clients": [LAPTOP, credentials.new_client("laptop-3")]})
+
+    advice = own_access.offer(states, Request(says_yes=True), describe, offers_token=False)
     assert "NAME --remove" in advice
     assert paths.INVENTORY.read_text().startswith(
         INVENTORY + "      - {name: laptop-3, role: admin"
