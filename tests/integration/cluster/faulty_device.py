@@ -138,9 +138,16 @@ class FaultyDevice:
         """Stop serving the device, once nothing uses it."""
         self._libc.umount2(os.fsencode(self.directory), LAZY)
         self._thread.join(20)
-        os.close(self._descriptor)
 
     def _serve(self) -> None:
+        # Not in `close`: a mount namespace that was made meanwhile keeps the device mounted, and
+        # this thread would then read from the next file that gets the same descriptor.
+        try:
+            self._serve_until_unmounted()
+        finally:
+            os.close(self._descriptor)
+
+    def _serve_until_unmounted(self) -> None:
         while True:
             try:
                 request = os.read(self._descriptor, REQUEST_BYTES)
