@@ -40,7 +40,7 @@ class Ansible:
         """Return what these boards have, and what the inventory wants of them."""
         by_name = {board.name: board for board in boards}
         words = ["--limit", ",".join([*by_name, "localhost"])]
-        results = self._report("describe.yml", *words, *_extra(raftpi_with_verdict=with_verdict))
+        results = self._report("describe.yml", *words, *_extra(with_verdict=with_verdict))
         return [from_description(by_name[one["host"]], one) for one in results]
 
     def preview(self, hosts: Sequence[str]) -> list[dict[str, Any]]:

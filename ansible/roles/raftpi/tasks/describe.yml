@@ -11,7 +11,7 @@
 - name: Get the status of the cluster, and read the files that the survey does not return whole
   ansible.builtin.shell: |
     echo "status=$({{ raftpi_status_command | split | map('quote') | join(' ') }} | base64 -w 0)"
-    {% if raftpi_with_verdict | default(false) %}
+    {% if with_verdict | default(false) %}
     echo "verdict=$(/usr/local/bin/raftpi status --check | base64 -w 0)"
     {% endif %}
     for name in inventory.json trusted.toml rights.toml web-tokens.toml; do
