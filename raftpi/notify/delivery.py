@@ -59,7 +59,10 @@ def _exchange(url: str, body: bytes | None) -> str:
     target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
     kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
     try:
-        with closing(kind(host, timeout=2 * TIMEOUT_S)) as connection:
+        # If one address of the server is silent, there must be time for the next.
+        with closing(kind(host, timeout=TIMEOUT_S / 4)) as connection:
+            connection.connect()
+            connection.sock.settimeout(2 * TIMEOUT_S)
             connection.request("GET" if body is None else "POST", target, body, headers)
             with connection.getresponse() as reply:
                 if reply.status // 100 == 3:

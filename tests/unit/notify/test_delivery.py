@@ -1,5 +1,6 @@
 """Settings, requests and commands."""
 
+import socket
 import threading
 
 import pytest
@@ -71,3 +72,13 @@ def test_the_time_limit_is_for_the_whole_request(monkeypatch):
     monkeypatch.setattr("socket.getaddrinfo", lambda *_: answers.wait() and [])
     assert "no answer" in send_message(Settings(url="http://localhost/"), "")["url"]
     answers.set()
+
+
+def test_two_silent_addresses_leave_time_for_a_third(tmp_path, monkeypatch):
+    limits_s, connect = [], socket.create_connection
+    with receiving(tmp_path / "log") as url:
+        monkeypatch.setattr(
+            socket, "create_connection", lambda *a: limits_s.append(a[1]) or connect(*a)
+        )
+        assert send_message(Settings(url=url), "") == {"url": ""}
+    assert 3 * limits_s[0] < delivery.TIMEOUT_S
