@@ -20,6 +20,8 @@ IPV6 = re.compile(r"[0-9A-Fa-f:]+")
 OWN_FILES = re.compile(r"/etc/raftpi/[\w-]+\.toml|.*/ansible\.conf|/boot/firmware/config\.txt")
 # A new release may add lines to these, or drop some.
 DROP_INS = re.compile(r"/etc/.*\.d/raftpi\.conf")
+# 0.3.0 wrote this also on systems that have their own watchdog. Later releases delete it there.
+WATCHDOG = "/etc/systemd/system.conf.d/raftpi.conf"
 
 
 def hosts(states: Sequence[State]) -> dict[str, Table]:
@@ -74,7 +76,7 @@ def changed_settings(diffs: Sequence[Table]) -> list[str]:
         before, after = diff.get("before", ""), diff.get("after", "")
         path = diff.get("before_header", "").removesuffix(" (content)")
         if isinstance(after, dict):
-            if after.get("state") != "absent":
+            if after.get("state") != "absent" or after["path"] == WATCHDOG:
                 continue
             path, before, after = after["path"], "(the whole file)", ""
         old, new = _settings_lines(before), _settings_lines(after)

@@ -87,6 +87,6 @@ def _check_playbook(playbook: str, names: set[str]) -> None:
     # Otherwise `make boards-stop BOARD=pi3` would stop all boards.
     if unknown := sorted(name for name in names if name not in OWN_VARIABLES or name == "BOARDS"):
         raise UsageError(
-            f"`make boards-{playbook}` does not know {', '.join(unknown)}. "
-            "To name a board, write raftpi_board=NAME."
+            f"`make boards-{playbook}` does not know {', '.join(unknown)}; leave it out or unset "
+            "it. To name a board, write raftpi_board=NAME."
         )

@@ -117,7 +117,8 @@ class Session:
 
     def _describe_result(self, boards: Sequence[Board]) -> list[State]:
         states = self._ansible.describe(boards, with_verdict=not self._request.playbook)
-        if states and access.changes(states) == ([], []):
+        members = {member["id"] for one in current(states) for member in one.members}
+        if members and members <= {one.id for one in states} and access.changes(states) == ([], []):
             access.remember(access.wanted(states), are_applied=True)
         return states
 

@@ -138,6 +138,14 @@ def test_a_role_that_was_taken_back_elsewhere_is_not_given_again(run):
     assert "is outdated" in run(three(clients=ordinary))[2]
 
 
+def test_a_board_that_has_missed_a_change_does_not_make_the_inventory_outdated(run):
+    ordinary = [LAPTOP | {"role": "ordinary"}]
+    changed = three(clients=ordinary, wanted={"clients": ordinary})[:2]
+    run(three())
+    run(changed)
+    assert run([*changed, state(3, wanted={"clients": ordinary})])[:2] == (0, ["site"])
+
+
 def test_an_insecure_network_needs_no_key(run):
     code, _, printed = run(three(trusted=None, wanted={"is_insecure": True}), "YES=1")
     assert code == 0
@@ -215,6 +223,7 @@ def test_boards_that_differ_give_no_inventory(change):
         ("/etc/NetworkManager/conf.d/raftpi.conf", "a=1", "a=1\nb=2", False),
         ("/etc/NetworkManager/conf.d/raftpi.conf", "", "a=1", True),
         ("/etc/systemd/system.conf.d/raftpi.conf", "A=10s", "A=14s", True),
+        ("", {}, {"path": rebuild.WATCHDOG, "state": "absent"}, False),
         ("", {}, {"path": "/etc/systemd/journald.conf.d/raftpi.conf", "state": "absent"}, True),
     ],
 )

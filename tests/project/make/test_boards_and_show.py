@@ -12,13 +12,13 @@ from tests import ROOT
     ("words", "text"),
     [
         (["boards", "BOARDS=a", "b"], "Put quotes around the names"),
-        (["boards", "BOARDS=a; b"], "installer a; b\n"),
+        (["boards", "BOARDS=a; b"], "installer a; b BOARDS=a; b "),
         (["show"], "Run `make boards` first"),
         (["show", "RAFTPI_DIR=here"], "raftpi show\n"),
     ],
 )
 def test_mistakes_are_named_before_a_board_is_reached(words, text, tmp_path):
-    command = ["make", "-o", "boards-environment", "MAKE=true", "boards_run=echo", *words]
+    command = ["make", "boards_environment=true", "boards_run=echo", *words]
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path)}
     done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
     assert text in done.stdout + done.stderr
