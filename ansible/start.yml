@@ -15,3 +15,5 @@
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: summary
+      vars:
+        raftpi_shown_members: "{{ raftpi_members | selectattr('host', 'in', ansible_play_hosts_all) }}"

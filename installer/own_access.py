@@ -61,6 +61,7 @@ def offer(
         credentials.create_token(files[0], name)
     if needs_key:
         _add_key(name, states, describe)
+    print(f"Added {parts} for this computer, as {name}. The boards do not know it yet.")
     remove_token = "".join(
         f"    raftpi web-token NAME --remove --file {os.path.relpath(path)}\n" for path in files
     )

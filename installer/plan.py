@@ -60,7 +60,7 @@ def steps(states: Sequence[State]) -> list[str]:
             *found,
             "Start a new, empty cluster. (`make boards-restore` can then load a backup.)",
         ]
-    if changed := sorted({name for state in states for name in _changed_settings(state)}):
+    if changed := sorted({name for state in current(states) for name in _changed_settings(state)}):
         found.append(f"Change {', '.join(changed)}.")
     granted, removed = access.changes(states)
     found += [f"Install {', '.join(granted)}."] if granted else []

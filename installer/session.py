@@ -101,7 +101,7 @@ class Session:
             if request.playbook in INSTALLING and plan.is_downgrade(states):
                 print("\n".join(plan.release_steps(states)))
                 self._confirm_downgrade()
-        limit = ["--limit", named] if named and request.playbook in ("stop", "start") else []
+        limit = _limit(named, listed) if request.playbook in ("stop", "start") else []
         shows_all = bool(request.options) or request.playbook == "demo"
         failure = None
         try:
@@ -170,6 +170,7 @@ class Session:
         print("Check the addresses, clients, tokens and commands above: they come from the boards.")
         self._request.confirm("Use this inventory, and add a key and a token for this computer?")
         inventory.write(text)
+        print(f"Wrote {paths.INVENTORY}.")
         paths.DRAFT.unlink()
         access.remember([*source.clients, *source.tokens])
         self._ansible.inventories = [paths.INVENTORY]
@@ -212,6 +213,14 @@ class Session:
         )
         if self._request.can_agree:
             self._request.confirm("Install the older one?")
+
+
+def _limit(named: str, boards: Sequence[Board]) -> list[str]:
+    """Return the options that limit a playbook to the named board, if there is one."""
+    names = [board.name for board in boards]
+    if named not in ("", "all", *names):
+        raise UsageError(f"The inventory has no board {named}, only: {', '.join(names)}")
+    return ["--limit", named] if named else []
 
 
 def _with_new_hosts(states: Sequence[State], new: Table) -> tuple[list[State], list[str]]:

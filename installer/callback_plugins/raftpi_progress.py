@@ -12,8 +12,12 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase  # type: ignore[import-not-found]
 
-# Tasks that may take minutes on a Pi Zero, by the beginning of their names.
-LONG_TASKS = ("Install missing packages", "Unpack and compile", "Wait until the board has received")
+# Tasks that may take minutes on a Pi Zero, by the beginning of their names, and their results.
+LONG_TASKS = {
+    "Install missing packages": "has the packages",
+    "Unpack and compile": "has the program",
+    "Wait until the board has received": "has the data",
+}
 FAILURE_FIELDS = ("msg", "cmd", "stdout", "stderr", "module_stdout", "module_stderr", "censored")
 
 
@@ -35,11 +39,12 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_runner_on_ok(self, result: Any) -> None:
         # Not at the start of the play, because all its tasks may be skipped.
         self._progress(f"- {self._play.name}")
+        done = [text for name, text in LONG_TASKS.items() if result.task.name.startswith(name)]
         if result.task.action == "ansible.builtin.debug":
             for one in result.result.get("results", [result.result]):
                 self._progress(_indented(one.get("msg", "")))
-        elif result.is_changed() and result.task.name.startswith(LONG_TASKS):
-            self._progress(f"    {result.host.name}: done: {result.task.name.partition(' (')[0]}")
+        elif result.is_changed() and done:
+            self._progress(f"    {result.host.name} {done[0]}")
         elif result.is_changed() and self._play.serial:
             self._progress(f"    {result.host.name}")
 
@@ -54,6 +59,14 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         self.v2_runner_on_failed(result, bool(result.task.ignore_unreachable))
+
+    def v2_playbook_on_stats(self, stats: Any) -> None:
+        others = sorted(stats.processed.keys() - stats.dark.keys() - {"localhost"})
+        if stats.dark and others and not any(stats.failures.values()):
+            self._progress(
+                f"{', '.join(sorted(stats.dark))} could not be reached. "
+                f"No task has failed on {', '.join(others)}."
+            )
 
     def v2_on_file_diff(self, result: Any) -> None:
         path, diffs = os.environ.get("RAFTPI_DIFFS"), result.result.get("diff")

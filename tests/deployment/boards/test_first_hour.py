@@ -111,7 +111,7 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     with subprocess.Popen(hold, stdin=subprocess.PIPE) as apt, laptop.start(MAKE_BOARDS) as first:
         first.wait_for(r"Waiting for apt .* on pi12\.local\.")
         apt.communicate(b"\n")
-        first.wait_for("Unpack and compile the release")
+        first.wait_for("has the program")
         first.type("\x03")
         assert first.finish() != 0
     begun = own_files(laptop)

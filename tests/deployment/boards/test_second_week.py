@@ -106,7 +106,7 @@ def test_the_life_of_a_cluster(household, table):
         remove_a_board(laptop)
     rest = (*BOARDS[:2], FOURTH)
     laptop.run(f"{RAFTPI} put mode eco; {RAFTPI} backup keys.jsonl.gz; {RAFTPI} put mode wrong")
-    laptop.run(from_page("BACKUP.md", "make boards-restore"))
+    assert "has the keys of keys" in laptop.run(from_page("BACKUP.md", "make boards-restore"))
     assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"
     assert_pulled_cable_is_survived(laptop, rest)
 
@@ -161,7 +161,7 @@ def add_a_board(household):
     with laptop.start(command) as interrupted:
         interrupted.wait_for(QUESTION)
         interrupted.type("y\n")
-        interrupted.wait_for("Unpack and compile")
+        interrupted.wait_for("pi14 has the program")
         interrupted.type("\x03")
         assert interrupted.finish() != 0
     assert re.sub(r"    pi14:\n(      .*\n)+", "", inventory.read_text()) == before
@@ -189,7 +189,11 @@ def remove_a_board(laptop):
     assert "pi13 would be removed" in laptop.run(
         "make boards-remove raftpi_board=pi13 ARGS=--check"
     )
+    printed = laptop.run("make boards-stop raftpi_board=pi13\nmake boards-start raftpi_board=pi13")
+    assert "pi13: follower" in printed
+    assert "pi11:" not in printed
     BOARDS[2].cut_power()
+    assert "No task has failed on pi11, pi12, pi14" in laptop.run("make boards-site", fails=True)
     assert "Delete pi13 from the inventory" in laptop.run(command)
     inventory.write_text(re.sub(r"    pi13:\n(      .*\n)+", "", inventory.read_text()))
     assert "pi13" not in laptop.run(f"{RAFTPI} member list; cat ~/.config/raftpi/trusted.toml")

@@ -72,6 +72,19 @@ def test_no_board_is_removed(run):
         assert "make boards-remove raftpi_board=pi3" in printed
 
 
+def test_an_unknown_board_is_not_stopped(run, home):
+    (home / "stop.yml").touch()
+    code, played, printed = run(three(), "PLAYBOOK=stop raftpi_board=pi2.local")
+    assert (code, played) == (1, [])
+    assert "only: pi1, pi2, pi3" in printed
+
+
+def test_the_old_settings_of_a_removed_board_are_not_in_the_plan(run):
+    record = {"settings": {number: {"raftpi_lamp": False} for number in "14"}}
+    assert "Change raftpi_lamp" in run(three(record=record))[2]
+    assert "Change raftpi_lamp" not in run([*three(), state(4, record=record)])[2]
+
+
 def test_only_an_older_version_needs_an_answer(run):
     assert "Upgrade pi1, pi2, pi3 from 0.3.0 to 0.4.0" in run(three(current="0.3.0-b"))[2]
     assert run(three(current="0.3.0-b"), answer="n")[1] == ["site"]

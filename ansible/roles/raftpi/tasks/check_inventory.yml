@@ -37,12 +37,14 @@
 # The filter raftpi_members has already checked ids, names and addresses.
 - name: Check the inventory
   ansible.builtin.assert:
-    that:
-      - inventory_hostname in (raftpi_members | map(attribute='host'))
-      - raftpi_timing in ['wired', 'wifi', 'slow']
-    fail_msg: >-
-      raftpi_timing must be wired, wifi or slow, not {{ raftpi_timing }}. {{ inventory_hostname }}
-      must be in the group raftpi
+    that: inventory_hostname in (raftpi_members | map(attribute='host'))
+    fail_msg: "{{ inventory_hostname }} must be in the group raftpi"
+    quiet: true
+
+- name: Check the timing
+  ansible.builtin.assert:
+    that: raftpi_timing in ['wired', 'wifi', 'slow']
+    fail_msg: raftpi_timing must be wired, wifi or slow, not {{ raftpi_timing }}
     quiet: true
 
 - name: Check that the dashboard has tokens

@@ -22,7 +22,7 @@
 
 - name: Print the state of all boards
   ansible.builtin.debug:
-    msg: "{{ raftpi_members | raftpi_summary(hostvars, raftpi_unlisted_members if raftpi_known_nodes.members else []) }}"
+    msg: "{{ raftpi_shown_members | default(raftpi_members) | raftpi_summary(hostvars, raftpi_unlisted_members if raftpi_known_nodes.members else []) }}"
   run_once: true
 
 - name: Print the state of the strip
