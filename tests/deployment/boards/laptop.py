@@ -141,4 +141,5 @@ class Laptop:
         """Check Ansible's output of the last command."""
         log = (self.clone / "ansible/playbook.log").read_text()
         assert "Fail if a board is not healthy" in log
-        assert [one for one in changes(log) if "[localhost]" not in one] == []
+        changed = [one for one in changes(log) if "[localhost]" not in one]
+        assert not changed, changed

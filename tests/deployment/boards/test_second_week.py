@@ -136,7 +136,7 @@ def use_a_second_laptop(laptop):
 
     refusal = laptop.run("make boards YES=1", fails=True)
     (line,) = re.findall(r"      - \{name: laptop-2.*\n", refusal)
-    inventory.write_text(inventory.read_text().replace("clients:\n", f"clients:\n{line}"))
+    inventory.write_text(re.sub(r"name: laptop,.*\n", rf"\g<0>{line}", inventory.read_text()))
     assert "web-tokens.toml away" in refusal
     (laptop.clone / "ansible/web-tokens.toml").unlink()
 
