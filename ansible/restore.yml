@@ -19,6 +19,7 @@
         tasks_from: add_voters
       vars:
         raftpi_verb: add
+        raftpi_adds_all: true
 
     - name: Forget that the backup was restored
       ansible.builtin.include_role:

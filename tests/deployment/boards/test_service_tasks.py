@@ -220,7 +220,8 @@ def test_a_restored_backup(owner: Owner) -> None:
         saved = writing.record().acknowledged()
         owner.deployment.raftpi("backup", str(backup))
         writing.wait_for_progress()
-        options = (f"raftpi_backup_file={backup}", "raftpi_replace_all_keys=true")
+        first = f"raftpi_board={max(owner.addresses)}"
+        options = (f"raftpi_backup_file={backup}", "raftpi_replace_all_keys=true", first)
         words = [word for option in options for word in ("-e", option)]
         owner.play_until(lambda: set_aside_count() > kept_count, "restore.yml", *words)
         owner.play("restore.yml", *words)

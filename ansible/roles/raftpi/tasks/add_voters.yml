@@ -1,6 +1,6 @@
 ---
 # Give boards a vote, one after the other. raftpi_verb is add for boards that are no members, and
-# replace for members that have lost their data.
+# replace for members that have lost their data. With raftpi_adds_all, raftpi_board does not select one.
 - name: Determine who is a member
   ansible.builtin.import_tasks: find_members.yml
 
@@ -18,7 +18,7 @@
   vars:
     raftpi_reachable: "{{ raftpi_members | selectattr('host', 'in', ansible_play_hosts) }}"
     raftpi_candidates: >-
-      {{ raftpi_reachable if raftpi_board == '' else [raftpi_reachable | raftpi_find_board(raftpi_board)] }}
+      {{ raftpi_reachable if raftpi_board == '' or raftpi_adds_all | default(false) else [raftpi_reachable | raftpi_find_board(raftpi_board)] }}
 
 - name: Print which boards get a vote
   ansible.builtin.debug:

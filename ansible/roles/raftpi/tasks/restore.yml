@@ -121,3 +121,8 @@
         group: root
         mode: "0600"
       when: inventory_hostname == raftpi_restore_host
+
+    - name: Print what was restored, without the steps that the playbook does next
+      ansible.builtin.debug:
+        msg: "{{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout.partition('then switch on ')[0].splitlines() }}"
+      when: inventory_hostname == raftpi_restore_host
