@@ -53,3 +53,8 @@
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: summary
+
+    - name: Print which boards are done, if not all are
+      ansible.builtin.debug:
+        msg: "The inventory was applied to {{ ansible_play_hosts | join(', ') }}"
+      when: ansible_play_hosts != ansible_play_hosts_all and inventory_hostname == ansible_play_hosts[0] and not ansible_check_mode

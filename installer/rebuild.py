@@ -22,6 +22,7 @@ OWN_FILES = re.compile(r"/etc/raftpi/[\w-]+\.toml|.*/ansible\.conf|/boot/firmwar
 DROP_INS = re.compile(r"/etc/.*\.d/raftpi\.conf")
 # 0.3.0 wrote this also on systems that have their own watchdog. Later releases delete it there.
 WATCHDOG = "/etc/systemd/system.conf.d/raftpi.conf"
+OLD_DEFAULT_WATCHDOG_S = 14
 
 
 def hosts(states: Sequence[State]) -> dict[str, Table]:
@@ -110,6 +111,9 @@ def _installer_settings(state: State, user: str) -> Table:
     }
     if state.survey["units"]["raftpi-led.service"]["UnitFileState"] != "enabled":
         found["raftpi_lamp"] = False
+    watchdog = re.search(r"^RuntimeWatchdogSec=(\d+)s$", state.text("watchdog"), re.MULTILINE)
+    if watchdog and int(watchdog[1]) != OLD_DEFAULT_WATCHDOG_S:
+        found["raftpi_watchdog_s"] = int(watchdog[1])
     return {name: value for name, value in found.items() if value is not None}
 
 

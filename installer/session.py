@@ -219,7 +219,10 @@ def _limit(named: str, boards: Sequence[Board]) -> list[str]:
     """Return the options that limit a playbook to the named board, if there is one."""
     names = [board.name for board in boards]
     if named not in ("", "all", *names):
-        raise UsageError(f"The inventory has no board {named}, only: {', '.join(names)}")
+        raise UsageError(
+            f"The inventory has no board {named}, only: {', '.join(names)}. "
+            "For several boards, write ARGS='--limit NAME,NAME'."
+        )
     return ["--limit", named] if named else []
 
 

@@ -60,14 +60,6 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_runner_on_unreachable(self, result: Any) -> None:
         self.v2_runner_on_failed(result, bool(result.task.ignore_unreachable))
 
-    def v2_playbook_on_stats(self, stats: Any) -> None:
-        others = sorted(stats.processed.keys() - stats.dark.keys() - {"localhost"})
-        if stats.dark and others and not any(stats.failures.values()):
-            self._progress(
-                f"{', '.join(sorted(stats.dark))} could not be reached. "
-                f"No task has failed on {', '.join(others)}."
-            )
-
     def v2_on_file_diff(self, result: Any) -> None:
         path, diffs = os.environ.get("RAFTPI_DIFFS"), result.result.get("diff")
         if path and diffs and result.is_changed():

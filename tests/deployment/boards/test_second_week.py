@@ -106,7 +106,9 @@ def test_the_life_of_a_cluster(household, table):
         remove_a_board(laptop)
     rest = (*BOARDS[:2], FOURTH)
     laptop.run(f"{RAFTPI} put mode eco; {RAFTPI} backup keys.jsonl.gz; {RAFTPI} put mode wrong")
-    assert "has the keys of keys" in laptop.run(from_page("BACKUP.md", "make boards-restore"))
+    printed = laptop.run(from_page("BACKUP.md", "make boards-restore"))
+    assert "keys were taken from" in printed
+    assert "switch on" not in printed
     assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"
     assert_pulled_cable_is_survived(laptop, rest)
 
@@ -193,7 +195,7 @@ def remove_a_board(laptop):
     assert "pi13: follower" in printed
     assert "pi11:" not in printed
     BOARDS[2].cut_power()
-    assert "No task has failed on pi11, pi12, pi14" in laptop.run("make boards-site", fails=True)
+    assert "was applied to pi11, pi12, pi14" in laptop.run("make boards-site", fails=True)
     assert "Delete pi13 from the inventory" in laptop.run(command)
     inventory.write_text(re.sub(r"    pi13:\n(      .*\n)+", "", inventory.read_text()))
     assert "pi13" not in laptop.run(f"{RAFTPI} member list; cat ~/.config/raftpi/trusted.toml")

@@ -245,6 +245,12 @@ def test_a_lost_setting_stops_the_rebuild_and_a_new_release_does_not(path, befor
     assert bool(rebuild.changed_settings([diff])) is stops
 
 
+@pytest.mark.parametrize(("time_s", "expected"), [(10, 10), (14, None)])
+def test_a_watchdog_time_that_the_owner_has_chosen_is_rebuilt(time_s, expected):
+    states = three(texts={"watchdog": f"[Manager]\nRuntimeWatchdogSec={time_s}s\n"})
+    assert rebuild.hosts(states)["pi1"].get("raftpi_watchdog_s") == expected
+
+
 def test_the_boards_store_each_variable_that_is_not_for_one_run():
     text = (paths.ROLE / "defaults/main.yml").read_text().partition("# --- single playbooks")[0]
     others = {

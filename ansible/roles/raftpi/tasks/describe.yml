@@ -14,6 +14,7 @@
     {% if with_verdict | default(false) %}
     echo "verdict=$(/usr/local/bin/raftpi status --check | base64 -w 0)"
     {% endif %}
+    echo "watchdog=$(base64 -w 0 /etc/systemd/system.conf.d/raftpi.conf)"
     for name in inventory.json trusted.toml rights.toml web-tokens.toml; do
       echo "$name=$(base64 -w 0 "/etc/raftpi/$name")"
     done
