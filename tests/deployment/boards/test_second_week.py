@@ -191,7 +191,8 @@ def remove_a_board(laptop):
     assert "pi13 would be removed" in laptop.run(
         "make boards-remove raftpi_board=pi13 ARGS=--check"
     )
-    printed = laptop.run("make boards-stop raftpi_board=pi13\nmake boards-start raftpi_board=pi13")
+    laptop.run("make boards-stop raftpi_board=pi13")
+    printed = laptop.run("make boards-start raftpi_board=pi13")
     assert "pi13: follower" in printed
     assert "pi11:" not in printed
     BOARDS[2].cut_power()
