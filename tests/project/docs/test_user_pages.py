@@ -57,7 +57,14 @@ READERS_PATHS = {
     "/var/lib/raftpi-backup/raftpi-20261222T035932Z.jsonl.gz",
 }
 # Of Ansible, podman, Helm and pytest.
-OTHER_OPTIONS = {"--ask-become-pass", "--limit", "--format", "--force-conflicts", "--last-failed"}
+OTHER_OPTIONS = {
+    "--ask-become-pass",
+    "--diff",
+    "--limit",
+    "--format",
+    "--force-conflicts",
+    "--last-failed",
+}
 
 
 def spans() -> list[str]:
