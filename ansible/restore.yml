@@ -19,7 +19,7 @@
         tasks_from: add_voters
       vars:
         raftpi_verb: add
-        raftpi_adds_all: true
+        raftpi_only_board: ""
 
     - name: Forget that the backup was restored
       ansible.builtin.include_role:

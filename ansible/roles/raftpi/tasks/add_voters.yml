@@ -1,14 +1,14 @@
 ---
 # Give boards a vote, one after the other. raftpi_verb is add for boards that are no members, and
-# replace for members that have lost their data. With raftpi_adds_all, raftpi_board does not select one.
+# replace for members that have lost their data.
 - name: Determine who is a member
   ansible.builtin.import_tasks: find_members.yml
 
 - name: Check the variable raftpi_board
   ansible.builtin.assert:
-    that: raftpi_board == '' or raftpi_members | raftpi_find_board(raftpi_board) != {}
+    that: raftpi_only_board == '' or raftpi_members | raftpi_find_board(raftpi_only_board) != {}
     fail_msg: >-
-      There is no board {{ raftpi_board }} in the inventory, only {{ raftpi_members | map(attribute='name') | join(', ') }}
+      There is no board {{ raftpi_only_board }} in the inventory, only {{ raftpi_members | map(attribute='name') | join(', ') }}
     quiet: true
   run_once: true
 
@@ -18,7 +18,7 @@
   vars:
     raftpi_reachable: "{{ raftpi_members | selectattr('host', 'in', ansible_play_hosts) }}"
     raftpi_candidates: >-
-      {{ raftpi_reachable if raftpi_board == '' or raftpi_adds_all | default(false) else [raftpi_reachable | raftpi_find_board(raftpi_board)] }}
+      {{ raftpi_reachable if raftpi_only_board == '' else [raftpi_reachable | raftpi_find_board(raftpi_only_board)] }}
 
 - name: Print which boards get a vote
   ansible.builtin.debug:

@@ -16,7 +16,7 @@
 
 - name: Determine the members
   ansible.builtin.set_fact:
-    raftpi_cluster: "{{ raftpi_members | raftpi_cluster(hostvars, raftpi_board) }}"
+    raftpi_cluster: "{{ raftpi_members | raftpi_cluster(hostvars, raftpi_only_board) }}"
 
 - name: Check that the cluster has a leader
   ansible.builtin.assert:
