@@ -37,7 +37,9 @@ def run(monkeypatch, capsys):
         monkeypatch.setattr("builtins.input", lambda _: answer)
         monkeypatch.setattr(Ansible, "probe", lambda _: [one.board for one in states])
         monkeypatch.setattr(Ansible, "describe", lambda *_, **__: states)
-        monkeypatch.setattr(Ansible, "play", lambda _, name, *__, **___: played.append(name))
+        monkeypatch.setattr(
+            Ansible, "play", lambda _, name, words=(), **__: played.extend([name, *words])
+        )
         return command.main(words.split()), played, "".join(capsys.readouterr())
 
     return run
@@ -72,8 +74,9 @@ def test_no_board_is_removed(run):
         assert "make boards-remove raftpi_board=pi3" in printed
 
 
-def test_an_unknown_board_is_not_stopped(run, home):
+def test_only_the_named_board_is_stopped(run, home):
     (home / "stop.yml").touch()
+    assert run(three(), "PLAYBOOK=stop raftpi_board=2")[1] == ["stop", "--limit", "pi2"]
     code, played, printed = run(three(), "PLAYBOOK=stop raftpi_board=pi2.local")
     assert (code, played) == (1, [])
     assert "only: pi1, pi2, pi3" in printed
