@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from tests.deployment.boards.bench import image, layout, network
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.bench.shell import run
-from tests.support.waiting import wait_until
 
 
 def dnsmasq_command(interface: str, *options: str) -> list[str]:
@@ -51,22 +50,17 @@ def connect_wifi(board: Board, address: str = "", switch: str = layout.BRIDGE) -
 
     Without an address, it uses DHCP.
     """
-    settings = "ipv4.route-metric 600"
-    if address:
-        settings += f" ip4 {address}/{layout.PREFIX_BITS} gw4 {layout.HOST_ADDRESS}"
-    board.run(*f"nmcli connection add type ethernet ifname wlan0 con-name wifi {settings}".split())
-    # NetworkManager connects when the link appears. `nmcli connection up` would compete with that.
     port = f"wifi{board.number}"
     near = ["name", "wlan0", "netns", layout.board_namespace(board.number)]
     run(["ip", "link", "add", *near, "type", "veth", "peer", port, "netns", layout.NAMESPACE])
     network.connect_to_switch(port, switch)
-    wait_until(
-        lambda: (
-            "wlan0:connected:wifi" in board.run("nmcli", "-g", "DEVICE,STATE,CONNECTION", "device")
-        ),
-        f"{board.name} is connected by Wi-Fi",
-        60,
-    )
+    settings = "ipv4.route-metric 600"
+    if address:
+        # After another ipv4 property, ip4 alone leaves DHCP on, for which the board waits.
+        settings += " ipv4.method manual"
+        settings += f" ip4 {address}/{layout.PREFIX_BITS} gw4 {layout.HOST_ADDRESS}"
+    board.run(*f"nmcli connection add type ethernet ifname wlan0 con-name wifi {settings}".split())
+    board.run("nmcli", "connection", "up", "wifi")
 
 
 def cut_power(board: Board) -> None:
