@@ -56,7 +56,7 @@ def connect_wifi(board: Board, address: str = "", switch: str = layout.BRIDGE) -
     network.connect_to_switch(port, switch)
     settings = "ipv4.route-metric 600"
     if address:
-        # After another ipv4 property, ip4 alone leaves DHCP on, for which the board waits.
+        # Otherwise DHCP stays on, and the router does not answer this link.
         settings += " ipv4.method manual"
         settings += f" ip4 {address}/{layout.PREFIX_BITS} gw4 {layout.HOST_ADDRESS}"
     board.run(*f"nmcli connection add type ethernet ifname wlan0 con-name wifi {settings}".split())
