@@ -6,7 +6,11 @@ from raftpi.local_cluster.processes import LARGEST_NODE_COUNT, find_base_port, n
 
 
 def free_ports(count):
-    """Return different free ports, which neither the kernel nor another test will choose."""
+    """Return different free ports, which neither the kernel nor another test will choose.
+
+    Use them to listen on a port again, or on a second address. A port that the kernel has chosen
+    is free on one address only, and any connection can take it once it is closed.
+    """
     base = find_base_port(LARGEST_NODE_COUNT)
     ports = [port for i in range(LARGEST_NODE_COUNT) for port in node_ports(base, i + 1)]
     assert count <= len(ports)
@@ -15,6 +19,10 @@ def free_ports(count):
 
 def free_port():
     return free_ports(1)[0]
+
+
+def free_endpoint():
+    return f"tcp://127.0.0.1:{free_port()}"
 
 
 def closed_endpoint() -> str:

@@ -13,6 +13,7 @@ from raftpi.transport import resolver
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import FakeCluster
 from tests.support.name_server import SILENT, NameServer, name_server
+from tests.support.ports import free_port
 from tests.unit.client.async_adapter import MakeClient
 
 
@@ -82,7 +83,8 @@ def test_a_board_is_found_at_its_new_address(cluster: FakeCluster, names: NameSe
     names.addresses = {"pi1": ["127.0.0.2"]}
     context = cluster.context
     old, new = context.socket(zmq.ROUTER), context.socket(zmq.ROUTER)
-    port = old.bind_to_random_port("tcp://127.0.0.2")
+    port = free_port()
+    old.bind(f"tcp://127.0.0.2:{port}")
     connections = NodeConnections(context)
     endpoint = f"tcp://pi1:{port}"
     try:

@@ -20,6 +20,7 @@ from raftpi.transport.keys import Trust, TrustedNode, make_key_pair
 from raftpi.transport.peer_sockets import PeerSockets
 from raftpi.transport.resolver import LOOKUP_PERIOD_US, AddressBook, Resolver, endpoint_address
 from raftpi.transport.sockets import AddressNotReady
+from tests.support.ports import free_port
 from tests.support.waiting import wait_for
 
 
@@ -64,11 +65,11 @@ def clock():
     return Clock()
 
 
-def listen(context, address="127.0.0.1", port="*", credentials=None):
+def listen(context, address="127.0.0.1", port=None, credentials=None):
     return PeerSockets(
         context,
         own_node_id=2,
-        bind=f"tcp://{address}:{port}",
+        bind=f"tcp://{address}:{port or free_port()}",
         peers={},
         credentials=credentials,
     )
@@ -248,7 +249,8 @@ def test_keys_may_be_turned_on_board_by_board(context, names, clock, has_keys):
 
 def test_a_peer_is_reached_after_another_program_had_its_port(context, names, clock):
     stranger = context.socket(zmq.PUB)  # libzmq gives up: a DEALER cannot talk to it
-    port = stranger.bind_to_random_port("tcp://127.0.0.1")
+    port = free_port()
+    stranger.bind(f"tcp://127.0.0.1:{port}")
     one = connect(context, names, clock, {2: f"tcp://127.0.0.1:{port}"})
     monitor, _ = one.monitors()
     assert monitor.poll(10_000)
@@ -366,7 +368,7 @@ class Moving:
         self.listeners = []
         self.hints = AddressHints()
 
-    def listen(self, address, port="*", node_id=2):
+    def listen(self, address, port=None, node_id=2):
         credentials = Credentials(own=self.pairs[node_id], trust=self.trust)
         self.listeners.append(listen(self.context, address, port, credentials))
         return self.listeners[-1]

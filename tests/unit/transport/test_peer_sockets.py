@@ -16,7 +16,7 @@ from raftpi.transport.sockets import (
     AddressNotReady,
     Context,
 )
-from tests.support.ports import closed_endpoint
+from tests.support.ports import closed_endpoint, free_endpoint, free_port
 from tests.support.waiting import wait_for
 
 ANY_PORT = "tcp://127.0.0.1:*"
@@ -83,7 +83,7 @@ def test_the_responses_to_a_whole_window_are_sent_at_once(context: Context) -> N
 
 def test_frames_for_a_peer_that_does_not_run_are_dropped(context: Context) -> None:
     with plain.socket() as reserved:
-        reserved.bind(("127.0.0.1", 0))
+        reserved.bind(("127.0.0.1", free_port()))
         endpoint = f"tcp://127.0.0.1:{reserved.getsockname()[1]}"
         one = sender(context, endpoint)
         for _ in range(1000):
@@ -173,8 +173,8 @@ def test_the_connection_to_a_killed_peer_is_reported_as_lost(context: Context) -
 
 
 def test_a_restarted_peer_gets_no_stale_frames(context: Context) -> None:
-    two = receiver(context)
-    endpoint = two.endpoint
+    endpoint = free_endpoint()
+    two = receiver(context, endpoint)
     one = sender(context, endpoint)
     connect_lanes(one, two)
     two.close()

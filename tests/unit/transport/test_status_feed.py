@@ -9,6 +9,7 @@ import zmq
 from raftpi.errors import StorageFailure
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusPublisherSocket, StatusSubscriber
+from tests.support.ports import free_endpoint
 from tests.support.waiting import wait_for
 
 ANY_PORT = "tcp://127.0.0.1:*"
@@ -96,7 +97,7 @@ def test_the_death_and_the_return_of_a_publisher_are_noticed(context: Context) -
         "[s.recv_multipart() for _ in iter(int, 1)]"
     )
     command = [sys.executable, "-c", program]
-    with subprocess.Popen([*command, ANY_PORT], stdout=subprocess.PIPE) as process:
+    with subprocess.Popen([*command, free_endpoint()], stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
         endpoint = process.stdout.readline().decode().strip()
         reader = StatusSubscriber(context, {1: endpoint})

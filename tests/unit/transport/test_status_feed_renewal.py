@@ -7,10 +7,9 @@ from raftpi.transport.curve import Credentials, ZapAuthenticator
 from raftpi.transport.keys import Trust
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusPublisherSocket, StatusSubscriber
+from tests.support.ports import free_endpoint, free_port
 from tests.support.waiting import wait_for
 from tests.unit.transport.trusted import Keys
-
-ANY_PORT = "tcp://127.0.0.1:*"
 
 
 class FastClock:
@@ -50,7 +49,7 @@ def test_a_subscriber_is_connected_after_its_refused_key_was_accepted(context: C
     keys = Keys()
     trusts = [Trust(nodes=keys.trust().nodes, clients=())]
     zap = ZapAuthenticator(context, lambda: trusts[-1])
-    feed = StatusPublisherSocket(context, bind=ANY_PORT, credentials=keys.of(1))
+    feed = StatusPublisherSocket(context, bind=free_endpoint(), credentials=keys.of(1))
     reader = StatusSubscriber(
         context,
         {1: feed.endpoint},
@@ -65,7 +64,7 @@ def test_a_subscriber_is_connected_after_its_refused_key_was_accepted(context: C
 
 def test_a_subscriber_with_a_key_is_connected_after_the_node_got_keys(context: Context) -> None:
     keys = Keys()
-    feed = StatusPublisherSocket(context, bind=ANY_PORT)
+    feed = StatusPublisherSocket(context, bind=free_endpoint())
     reader = StatusSubscriber(
         context,
         {1: feed.endpoint},
@@ -84,8 +83,8 @@ def test_a_subscriber_with_a_key_is_connected_after_the_node_got_keys(context: C
 
 def test_a_feed_is_found_by_name_and_at_its_next_address(context: Context) -> None:
     addresses: dict[str, tuple[str, ...]] = {}
-    feed = StatusPublisherSocket(context, bind="tcp://127.0.0.2:*")
-    port = feed.endpoint.rpartition(":")[2]
+    port = free_port()
+    feed = StatusPublisherSocket(context, bind=f"tcp://127.0.0.2:{port}")
     reader = StatusSubscriber(
         context,
         {1: f"tcp://pi1.lan:{port}", 2: f"tcp://dead.lan:{port}"},
