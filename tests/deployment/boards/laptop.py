@@ -1,6 +1,5 @@
 """The computer of a new owner: an ordinary user with an empty home, a clone and a terminal."""
 
-import json
 import os
 import pty
 import re
@@ -14,7 +13,6 @@ import time
 from pathlib import Path
 
 from tests.deployment.boards.bench.board import Board
-from tests.deployment.boards.bench.inventory import disk_variables
 from tests.deployment.boards.recap import changes
 from tests.project.wheel.built import copy_tree, pip
 
@@ -97,9 +95,6 @@ class Laptop:
         computer.run("useradd", "--create-home", "--shell=/bin/bash", USER)
         self.home = computer.path(HOME)
         self.clone = copy_tree(computer.path(CLONE))
-        if variables := disk_variables():
-            (self.clone / "ansible/group_vars").mkdir()
-            (self.clone / "ansible/group_vars/all.json").write_text(json.dumps(variables))
         computer.run("chown", "-R", f"{USER}:", HOME)
         # The network of the boards has no internet, so a directory stands in for the package index.
         version = computer.run("python3", "--version").split()[1]

@@ -1,6 +1,7 @@
 """The test bench itself: cables, power switches, and complete removal."""
 
 import os
+import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -113,10 +114,19 @@ def test_the_remains_of_a_crashed_run_are_found_and_removed(bench: Bench, board:
     network.create_cable(NUMBER)
     assert NUMBER in Bench().numbers()
     Board(NUMBER).remove()
-    (layout.home() / f"pi{NUMBER}" / "upper").mkdir(parents=True)
+    (layout.home() / f"pi{NUMBER}" / "card").mkdir(parents=True)
     assert NUMBER in Bench().numbers()
     Board(NUMBER).remove()
     assert remains() == []
+
+
+def test_a_board_has_a_disk_of_its_own(board: Board) -> None:
+    size_bytes = 100 << 20
+    disks = [board.path("/"), Board(1).path("/")]
+    before = [shutil.disk_usage(disk).used for disk in disks]
+    board.run("fallocate", f"--length={size_bytes}", "/var/large")
+    grown = [shutil.disk_usage(disk).used - used for disk, used in zip(disks, before, strict=True)]
+    assert [round(count / size_bytes) for count in grown] == [1, 0]
 
 
 def test_a_board_can_reboot(bench: Bench, board: Board) -> None:

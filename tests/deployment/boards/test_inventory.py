@@ -1,7 +1,6 @@
 """The inventory of the virtual boards, and their names and addresses."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 
@@ -33,10 +32,3 @@ def test_a_number_without_an_address_is_invalid(number: int) -> None:
 def test_the_bench_can_be_in_another_directory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("RAFTPI_BENCH_HOME", "/somewhere")
     assert str(layout.ssh_key()) == "/somewhere/id_ed25519"
-
-
-@pytest.mark.parametrize(("available", "is_allowed"), [(95, False), (100, True)])
-def test_boards_that_cannot_see_their_disk_are_installed_anyway(monkeypatch, available, is_allowed):
-    monkeypatch.setattr("os.statvfs", lambda _: SimpleNamespace(f_bfree=100, f_bavail=available))
-    variables = json.loads(inventory({1: {}}))["raftpi"]["vars"]
-    assert variables.get("raftpi_allow_data_in_memory", False) is is_allowed

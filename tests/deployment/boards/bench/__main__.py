@@ -15,7 +15,7 @@ from tests.support.waiting import WaitTimeout
 DESCRIPTION = """\
 Virtual Raspberry Pi boards on this machine: containers with Debian trixie, systemd and sshd.
 Network cables can be disconnected, and the power can be cut. Needs root and the packages
-systemd-container mmdebstrap iproute2 openssh-client."""
+systemd-container mmdebstrap e2fsprogs iproute2 openssh-client."""
 # Each verb with its arguments and its help text.
 VERBS = {
     "build": ("", "build the image of the boards, unless it is up to date"),

@@ -1,7 +1,6 @@
 """The Ansible inventory of the virtual boards."""
 
 import json
-import os
 from collections.abc import Mapping
 
 from tests.deployment.boards.bench import layout
@@ -32,15 +31,5 @@ def inventory(
         "ansible_ssh_common_args": " ".join(OPTIONS),
         "ansible_control_path_dir": str(layout.ssh_connections()),
     }
-    group = {"hosts": hosts, "vars": {**connection, **disk_variables(), **(variables or {})}}
+    group = {"hosts": hosts, "vars": {**connection, **(variables or {})}}
     return json.dumps({GROUP: group}, indent=2) + "\n"
-
-
-def disk_variables() -> dict[str, object]:
-    """Return what the playbook needs if the boards cannot tell that their overlay is on a disk.
-
-    They see that only by reserved blocks, which XFS and tmpfs do not show.
-    """
-    home = layout.home()
-    space = os.statvfs(next(path for path in (home, *home.parents) if path.exists()))
-    return {} if space.f_bavail < space.f_bfree else {"raftpi_allow_data_in_memory": True}
