@@ -2,7 +2,6 @@
 
 import os
 import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -17,6 +16,7 @@ from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.system import clock
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.ports import free_port
 from tests.support.waiting import wait_until
 
 TTL_S = 3.0
@@ -39,9 +39,7 @@ class Greenhouse:
         self._cluster = cluster
         self._directory = directory
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as free:
-            free.bind(("127.0.0.1", 0))
-            self._heater = f"127.0.0.1:{free.getsockname()[1]}"
+        self._heater = f"127.0.0.1:{free_port()}"
         self._run("heater", "heater.py", self._heater)
         for node in cluster.nodes:
             self.start(node.name)

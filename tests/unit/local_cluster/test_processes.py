@@ -21,6 +21,7 @@ from raftpi.local_cluster.processes import (
     spawn,
     wait_for_end,
 )
+from tests.support.ports import free_port
 from tests.support.waiting import wait_until
 
 
@@ -72,8 +73,8 @@ def test_a_found_base_is_free_and_below_the_ports_of_outgoing_connections() -> N
 
 
 def test_a_port_is_in_use_while_a_program_listens() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = listener.getsockname()[1]
+    port = free_port()
+    with socket.create_server(("127.0.0.1", port)):
         assert not processes.is_free(port)
     assert processes.is_free(port)
 
