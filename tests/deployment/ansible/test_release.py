@@ -7,6 +7,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
+import yaml
 
 from raftpi.coordination import FEATURE_LEVEL
 from tests.deployment.ansible.paths import ROLE, ROOT, load
@@ -37,6 +38,13 @@ def test_the_highest_version_is_selected_even_if_another_file_is_newer(tmp_path:
         os.utime(paths[version], (moment, moment))
     assert release.newest_wheel(paths.values()) == paths["0.10.0"]
     assert release.newest_wheel([]) == ""
+
+
+def test_one_board_at_a_time_unpacks_a_release() -> None:
+    """Writes pause if a majority of cards is busy. Those of virtual boards are too fast for it."""
+    tasks = yaml.safe_load((ROLE / "tasks/install_release.yml").read_text())
+    steps = [step for task in tasks for step in task.get("block", [task])]
+    assert [step.get("throttle") for step in steps if "unpack_release.py" in str(step)] == [1]
 
 
 def test_two_builds_of_one_version_are_two_releases(wheel: Path) -> None:
