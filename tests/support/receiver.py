@@ -8,6 +8,8 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from socketserver import TCPServer
 
+from tests.support.growing_file import complete_lines
+
 
 def server(host: str, port: int, log: Path) -> TCPServer:
     """Return the server. It answers a path like /503 with that status, and others with 200."""
@@ -42,7 +44,7 @@ def receiving(log: Path):
 
 def requests(log: Path, method: str = "POST") -> list[dict]:
     """Return the requests with this method."""
-    return [one for used, one in map(json.loads, log.read_text().splitlines()) if used == method]
+    return [one for used, one in map(json.loads, complete_lines(log)) if used == method]
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.system import clock
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.growing_file import complete_lines
 from tests.support.ports import free_port
 from tests.support.waiting import wait_until
 
@@ -71,7 +72,7 @@ class Greenhouse:
             self.kill(name)
 
     def lines(self, name: str) -> list[str]:
-        return (self._directory / name).read_text().splitlines()
+        return complete_lines(self._directory / name)
 
     def controllers(self) -> list[str]:
         """Return the boards that have held the lock, as the heater knows them, in their order."""

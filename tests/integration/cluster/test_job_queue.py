@@ -12,6 +12,7 @@ from raftpi.client import Client
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.support.fake_node import FakeCluster
+from tests.support.growing_file import complete_lines
 from tests.support.waiting import wait_until
 
 PROGRAM = ROOT / "examples/job_queue/jobs.py"
@@ -24,7 +25,7 @@ def test_four_workers_run_each_job_once_while_leaders_are_killed(three, tmp_path
     added, workers = [], []
 
     def started():
-        return [line.split()[1] for one in outputs for line in one.read_text().splitlines()]
+        return [line.split()[1] for one in outputs for line in complete_lines(one)]
 
     try:
         for output in outputs:
