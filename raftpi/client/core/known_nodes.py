@@ -40,8 +40,11 @@ class LatestCluster:
     threads read it, so it is replaced and never changed.
     """
 
-    def __init__(self, added: Callable[[], Mapping[int, str]] = dict) -> None:
-        """Take further nodes from `added`: see added_nodes.py."""
+    def __init__(
+        self, added: Callable[[], Mapping[int, str]] = dict, loaded: Collection[int] = ()
+    ) -> None:
+        """Take further nodes from `added`. For it and `loaded`, see added_nodes.py."""
+        self.loaded = loaded
         self.reported: Mapping[int, str] = {}
         self._added = added
         self._number = 0
@@ -72,7 +75,8 @@ class KnownNodes:
 
     A node may be known under two endpoints, such as `localhost` and `127.0.0.1`. The one that
     answered is used. `newcomers` are the endpoints of members that have appeared since the client
-    first learned the members. `RetryingCall` takes them, and keeps `members_due_us`.
+    first learned the members, or of all others if it began with the key of only one.
+    `RetryingCall` takes them, and keeps `members_due_us`.
     """
 
     def __init__(self, endpoints: Sequence[str], latest: LatestCluster | None = None) -> None:
@@ -95,8 +99,9 @@ class KnownNodes:
             )
         before = self.latest.reported
         reported = {node_id: client for node_id, _, client, _ in discovery.members}
-        if before:
-            self.newcomers += [reported[node_id] for node_id in reported if node_id not in before]
+        known = before or reported.keys() & self.latest.loaded
+        if before or len(known) == 1:
+            self.newcomers += [reported[node_id] for node_id in reported if node_id not in known]
         self.latest.reported = {**before, **reported}
         self._answered[discovery.node_id] = endpoint
         if endpoint in self._silent:

@@ -21,7 +21,7 @@ from raftpi.client.core.lock_holder import Workers
 from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchState
-from raftpi.client.io.added_nodes import added_nodes
+from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
 from raftpi.client.io.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
 from raftpi.errors import UsageError
 from raftpi.system import clock
@@ -63,7 +63,7 @@ class AsyncPool:
         self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
         self._updates = Turns(1, EARLIER_UPDATES)
         self.is_closed = False
-        self._latest = LatestCluster(lambda: added_nodes(key))
+        self._latest = LatestCluster(lambda: added_nodes(key), loaded_nodes(key))
         self._abandoned = AbandonedWrites()
         self.leases = RenewedLeases()
         self._lease_caller: BackgroundCaller | None = None

@@ -25,7 +25,7 @@ from raftpi.client.core.streams import Stream
 from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event
-from raftpi.client.io.added_nodes import added_nodes
+from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
 from raftpi.client.io.connection import ClusterConnection
 from raftpi.client.io.green_threads import can_start_thread, check_threads_can_wait, is_in_hub
 from raftpi.client.io.multiplexer import Multiplexer, SharedCall
@@ -85,7 +85,7 @@ class ConnectionPool:
         self.endpoints = endpoints
         self.key = key
         self.timeout_us = timeout_us
-        self._latest = LatestCluster(lambda: added_nodes(key))
+        self._latest = LatestCluster(lambda: added_nodes(key), loaded_nodes(key))
         self._abandoned = AbandonedWrites()
         self._begin()
         _pools.add(self)

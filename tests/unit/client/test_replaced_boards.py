@@ -124,6 +124,20 @@ def test_a_board_is_found_at_its_new_address(boards: Boards, make_client: MakeCl
     assert boards.saved_trust() == boards.trust
 
 
+@pytest.mark.parametrize(("known_count", "asked_count"), [(1, 1), (2, 0)])
+def test_a_client_with_the_key_of_one_member_fetches_the_others_before_it_needs_them(
+    boards, make_client, known_count, asked_count
+):
+    boards.leader = 1
+    write_trust(boards.trust_file, replace(boards.trust, nodes=boards.trust.nodes[:known_count]))
+    with make_client(key=boards.key_file) as client:
+        client.put("heating", "on")
+        assert boards.asked_count() == asked_count
+        boards.nodes[1].script = lambda *_: SILENCE
+        boards.leader = 3
+        assert client.get("heating").value == b"on"
+
+
 @pytest.mark.parametrize("reason", ["board", "link", "owner"])
 def test_a_file_that_is_not_the_users_is_named(
     boards: Boards,
