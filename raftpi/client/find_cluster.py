@@ -60,7 +60,8 @@ class ClusterEndpoints:
 
     `complete` is true if these are all members, and false if the user named some endpoints.
     `directory` is that of a cluster on this computer, else "". `is_default` is true if they come
-    from ~/.config/raftpi because nothing else names a cluster.
+    from ~/.config/raftpi because nothing else names a cluster. `is_from_key` is true if they come
+    from a trusted.toml, which may also name former and future members.
     """
 
     nodes: tuple[NodeEndpoint, ...]
@@ -68,6 +69,7 @@ class ClusterEndpoints:
     key: str = ""
     directory: str = field(default="", compare=False)
     is_default: bool = field(default=False, compare=False)
+    is_from_key: bool = field(default=False, compare=False)
 
     @property
     def endpoints(self) -> tuple[str, ...]:
@@ -168,7 +170,7 @@ def from_key(path: str) -> ClusterEndpoints:
 
     trusted = load_client_key(Path(path)).trust.nodes
     nodes = tuple(NodeEndpoint(id=node.id, name=node.name, client=node.client) for node in trusted)
-    return ClusterEndpoints(nodes=nodes, complete=True, key=path)
+    return ClusterEndpoints(nodes=nodes, complete=True, key=path, is_from_key=True)
 
 
 def from_directory(directory: str) -> ClusterEndpoints:

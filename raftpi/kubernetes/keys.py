@@ -42,6 +42,10 @@ from raftpi.web.tokens import LIMITED, Token, toml_list
 POD_CLIENT = "pod_admin"
 # How often the Secrets are read again because another run has written one.
 ATTEMPT_COUNT = 20
+# A client's Secret names at least this many nodes, so that one still answers when the cluster has
+# grown and pods fail. The kubelet updates it a minute late, and `kubectl scale` does not change it.
+# It does not name all, because `raftpi status` may wait for each node that does not exist.
+MIN_KNOWN_COUNT = 3
 
 # The entries of one Secret.
 Entries = dict[str, bytes]
@@ -161,7 +165,7 @@ def _completed(
             clients.append(TrustedClient(name=client.name, role=client.role, public=public))
         if not client.public:
             count = replica_count or secrets[secret].get(TRUSTED, b"").count(b"[[node]]")
-            known = Trust(nodes=nodes[:count] or nodes, clients=())
+            known = Trust(nodes=nodes[: max(count or len(nodes), MIN_KNOWN_COUNT)], clients=())
             secrets[secret][TRUSTED] = keys.format_trust(known).encode()
     trusted = keys.format_trust(Trust(nodes=nodes, clients=tuple(clients)))
     # No node would start with files that it rejects.

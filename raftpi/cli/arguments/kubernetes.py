@@ -71,7 +71,7 @@ def _add_keys(actions: Commands) -> None:
         type=whole,
         required=True,
         metavar="N",
-        help="how many nodes the clients are told of; 0 keeps their list",
+        help="how many nodes the clients are told of, but at least three; 0 keeps their list",
     )
     keys.add_argument(
         "--access",

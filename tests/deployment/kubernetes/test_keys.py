@@ -83,7 +83,7 @@ def test_a_second_run_writes_nothing(fake_api, mounted):
 
 
 def test_clients_know_the_first_nodes_and_keep_them_for_no_replicas(fake_api, mounted):
-    for replicas, node_count in ((0, 7), (5, 5), (0, 5), (1, 1)):
+    for replicas, node_count in ((0, 7), (5, 5), (0, 5), (2, 3), (1, 3)):
         run(fake_api.client(), replicas)
         check_complete(mounted(), node_count)
 

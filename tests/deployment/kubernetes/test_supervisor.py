@@ -14,10 +14,15 @@ from pathlib import Path
 
 import pytest
 
+from raftpi.cli.main import main
+from raftpi.client import Client
 from raftpi.config.file import load_config
+from raftpi.kubernetes.keys import access_from, new_secrets
 from raftpi.transport.keys import read_trust
 from tests.deployment.kubernetes.fake_api import FakeApi
-from tests.deployment.kubernetes.pods import Pods
+from tests.deployment.kubernetes.pod import on_network
+from tests.deployment.kubernetes.pods import NAMES, Pods
+from tests.deployment.kubernetes.test_keys import mount
 from tests.support.programs import need
 from tests.support.waiting import wait_until
 
@@ -67,6 +72,26 @@ def backup(pods):
     command = [sys.executable, "-m", "raftpi", "backup", path, "--config", pods.paths(1).config]
     subprocess.run(command, check=True, capture_output=True)
     return path.read_bytes()
+
+
+def test_a_client_with_the_secret_for_one_replica_does_not_need_the_first_pod(pods, capsys):
+    def shown_online():
+        main(["status", "--json", "--timeout=10", f"--key={key}"])
+        return [node["online"] for node in json.loads(capsys.readouterr().out)["nodes"]]
+
+    access = access_from('{"clients": {"app": {"role": "ordinary"}}}')
+    with on_network(pods.network):
+        mounted = mount(new_secrets(NAMES, 1, access)["items"], pods.root / "mounted")
+    shutil.rmtree(pods.root / "secret")
+    (mounted / NAMES.keys_secret).rename(pods.root / "secret")
+    key = mounted / NAMES.client_secret("app") / "client.key"
+    found(pods, 1)
+    assert shown_online() == [True]
+    found(pods, 3)
+    pods.stop(1)
+    with Client(key=key, timeout_s=10) as client:
+        assert client.get("a").value == b"1"
+    wait_until(lambda: shown_online() == [False, True, True], "status shows the stopped pod")
 
 
 def test_the_members_follow_the_replicas_and_old_volumes_join_again(pods):
