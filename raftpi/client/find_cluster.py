@@ -58,7 +58,7 @@ class NodeEndpoint:
 class ClusterEndpoints:
     """The nodes to connect to, and the file of the client key ("" for none).
 
-    `complete` is true if these are all members, and false if the user named some endpoints.
+    `complete` is true if these include all members, and false if the user named some endpoints.
     `directory` is that of a cluster on this computer, else "". `is_default` is true if they come
     from ~/.config/raftpi because nothing else names a cluster. `is_from_key` is true if they come
     from a trusted.toml, which may also name former and future members.

@@ -57,6 +57,12 @@ def test_every_member_has_a_row_and_a_silent_one_is_offline() -> None:
     ]
 
 
+@pytest.mark.parametrize(("statuses", "ids"), [([status_of(1)], [1, 2]), ([], [1, 2, 3])])
+def test_a_trusted_node_that_no_answer_names_is_no_member(statuses, ids):
+    view = StatusView(statuses, replace(ALL, is_from_key=True), silent=SEATS[1:2])
+    assert [node["id"] for node in view.nodes()] == ids
+
+
 def test_a_stalled_disk_write_is_shown_while_it_lasts() -> None:
     stalled = replace(leader(), sync=replace(leader().sync, pending_us=12_300_000))
     line = StatusView([stalled], ALL).lines()[1]
