@@ -395,7 +395,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
                 _take_answer(caller, leases, sent, event.endpoint, event.reply)
             elif isinstance(event, EndpointLost) and event.has_no_rights:
                 refusing.add(event.endpoint)
-        if refusing and refusing.issuperset(caller.nodes.endpoints()):
+        if refusing and caller.nodes.are_all(refusing):
             for trust in trusted:
                 trust.give_up("no node accepts this key any more")
 

@@ -533,7 +533,7 @@ def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) ->
                 state.is_stale = False
                 state.events.append(WatchEvent(revision=state.position()))
             return
-        if state.has_begun and caller.without_rights.issuperset(caller.nodes.endpoints()):
+        if state.has_begun and caller.nodes.are_all(caller.without_rights):
             raise PermissionDenied("no node accepts this key any more")
         if search.newer and not state.is_stale:
             state.endpoint = search.newer
@@ -632,6 +632,9 @@ class _Search:
         self._caller.random.shuffle(new)
         state = self._state
         for endpoint in new:
+            # This comes first, because the answer to the probe may end the search.
+            who = DiscoverRequest(request_id=self._caller.next_id())
+            self._caller.send(endpoint, who, self._caller.now_us())
             probe = replace(state.request(state.position(), 0), request_id=self._caller.next_id())
             # A stale watch must not report that it goes on if its right is gone. Otherwise only
             # the revision matters here: no change belongs to the empty name.
@@ -639,8 +642,6 @@ class _Search:
                 probe = replace(probe, prefix=b"", exact=True)
             self._waiting[probe.request_id] = endpoint
             self._caller.send(endpoint, probe, self._caller.now_us())
-            who = DiscoverRequest(request_id=self._caller.next_id())
-            self._caller.send(endpoint, who, self._caller.now_us())
 
     def _receive(self, endpoint: str, reply: Reply | None) -> None:
         if reply is None:

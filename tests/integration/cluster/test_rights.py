@@ -13,7 +13,9 @@ from raftpi.cli.arguments import MODULES
 from raftpi.cli.main import main
 from raftpi.client import AsyncClient, Client
 from raftpi.errors import LockLost, PermissionDenied, Unavailable
+from raftpi.transport.keys import TrustedNode, make_key_pair, read_trust, write_trust
 from tests.integration.cluster.guarded import GuardedCluster
+from tests.support.ports import closed_endpoint
 from tests.support.waiting import wait_until
 
 RIGHTS = {
@@ -75,6 +77,15 @@ def guarded(tmp_path: Path) -> Iterator[GuardedCluster]:
     cluster.start()
     yield cluster
     cluster.stop()
+
+
+def trust_an_absent_node(cluster, *clients):
+    """Add a node to the files of these clients that is no member, and so refuses nobody."""
+    trust, public, nowhere = cluster.trust(), make_key_pair().public, closed_endpoint()
+    absent = TrustedNode(id=9, name="pi9", client=nowhere, status=closed_endpoint(), public=public)
+    for name in clients:
+        path = cluster.key_file(name).with_name("trusted.toml")
+        write_trust(path, replace(read_trust(path), nodes=(*trust.nodes, absent)))
 
 
 def connect(guarded: GuardedCluster, name: str) -> Client:
@@ -155,6 +166,8 @@ def test_an_election_is_kept_by_renewals_until_the_right_is_gone(guarded: Guarde
 
 @pytest.mark.slow
 def test_watches_end_if_the_nodes_restart_without_their_key(guarded: GuardedCluster) -> None:
+    trust_an_absent_node(guarded, "read", "write")
+
     def restart() -> None:
         guarded.stop()
         guarded.write_rights()
@@ -264,6 +277,7 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
 
 
 def test_removed_keys_learn_why_their_watches_and_locks_end(guarded: GuardedCluster) -> None:
+    trust_an_absent_node(guarded, "write")
     with (
         connect(guarded, "bob") as bob,
         connect(guarded, "write") as writer,
