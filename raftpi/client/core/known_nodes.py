@@ -93,15 +93,17 @@ class KnownNodes:
 
     def learn(self, endpoint: str, discovery: DiscoverReply) -> None:
         """Record what the node at `endpoint` has reported, and that it answers."""
-        is_first = not self.members
+        known = set(self.members)
         for node_id, name, member_endpoint, status in discovery.members:
             self.members[node_id] = Address(
                 node_id=node_id, name=name, endpoint=member_endpoint, status=status
             )
         before = self.latest.reported
         reported = {node_id: client for node_id, _, client, _ in discovery.members}
-        with_key = reported.keys() & self.latest.loaded
-        if known := with_key if is_first and len(with_key) == 1 else before.keys():
+        if not known:
+            with_key = reported.keys() & self.latest.loaded
+            known = with_key if len(with_key) == 1 else set(before)
+        if known:
             self.newcomers += [reported[node_id] for node_id in reported if node_id not in known]
         self.latest.reported = {**before, **reported}
         self._answered[discovery.node_id] = endpoint
@@ -143,7 +145,7 @@ class KnownNodes:
         return answering + [endpoint for endpoint in self._silent if endpoint in all_endpoints]
 
     def are_all(self, endpoints: set[str]) -> bool:
-        """Return whether these are all nodes. One that is known to be no member may be missing."""
+        """Return whether these include all members that were ever reported, or all endpoints."""
         members = self.latest.reported.values()
         return any(one and endpoints.issuperset(one) for one in (members, self.endpoints()))
 

@@ -369,6 +369,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
     leader confirms it, whoever that is now.
     """
     sent: dict[int, LeaseTrust] = {}
+    failed: set[str] = set()
     refusing: set[str] = set()
     while not leases.is_interrupted():
         now_us = caller.now_us()
@@ -391,11 +392,15 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
                 caller.send(endpoint, request, now_us)
         for event in (yield min((trust.due_us for trust in trusted), default=now_us)):
             if isinstance(event, ReplyReceived) and event.reply is not None:
+                failed.discard(event.endpoint)
                 refusing.discard(event.endpoint)
                 _take_answer(caller, leases, sent, event.endpoint, event.reply)
-            elif isinstance(event, EndpointLost) and event.has_no_rights:
-                refusing.add(event.endpoint)
-        if refusing and caller.nodes.are_all(refusing):
+            elif isinstance(event, EndpointLost):
+                failed.add(event.endpoint)
+                if event.has_no_rights:
+                    refusing.add(event.endpoint)
+        # The other nodes must have failed too: they may have become members meanwhile.
+        if refusing and caller.nodes.are_all(refusing) and failed >= set(caller.nodes.endpoints()):
             for trust in trusted:
                 trust.give_up("no node accepts this key any more")
 
