@@ -34,7 +34,7 @@ from raftpi.transport.client_protocol import (
 )
 from tests.unit.daemon.slow_boards import counted_turn
 
-SLOW = pytest.mark.slow
+SLOW, SOAK = pytest.mark.slow, pytest.mark.soak
 PI_4_FACTOR = 4
 
 
@@ -42,8 +42,8 @@ PI_4_FACTOR = 4
     ("name", "leader_factor"),
     [
         pytest.param("lists", ZERO_FACTOR, marks=SLOW),
-        pytest.param("transactions", ZERO_FACTOR, marks=SLOW),
-        pytest.param("transactions", PI_4_FACTOR, marks=SLOW),
+        pytest.param("transactions", ZERO_FACTOR, marks=SOAK),
+        pytest.param("transactions", PI_4_FACTOR, marks=SOAK),
         pytest.param("transactions-with-rights", ZERO_FACTOR, marks=SLOW),
         pytest.param("reads", ZERO_FACTOR, marks=SLOW),
         pytest.param("writes", ZERO_FACTOR, marks=SLOW),
