@@ -277,7 +277,6 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
 
 
 def test_removed_keys_learn_why_their_watches_and_locks_end(guarded: GuardedCluster) -> None:
-    trust_an_absent_node(guarded, "write")
     with (
         connect(guarded, "bob") as bob,
         connect(guarded, "write") as writer,
