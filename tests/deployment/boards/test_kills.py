@@ -1,12 +1,15 @@
 """Processes are killed or frozen, and the LED soon shows the right state again."""
 
+import shutil
 import signal
 
 import pytest
 
 from raftpi.client import Client
+from tests.deployment.boards import recording_chip
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.clock import now_us
+from tests.deployment.boards.deployment import PYTHON_PACKAGES
 from tests.deployment.boards.led_history import BLUE, GREEN, RED
 from tests.deployment.boards.services import (
     DAEMON,
@@ -21,7 +24,7 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
 HUNG_LIMIT_MS = 500
-# Within this time, an LED is red or right again after its process was killed.
+# Within this time, an LED is red after its process was killed.
 LED_LIMIT_MS = 1000
 TIMEOUT_S = 30
 # Longer than the watchdog's interval.
@@ -96,23 +99,37 @@ def test_a_daemon_returns_after_an_injected_crash(cluster: BoardCluster, leader:
     cluster.wait_until_healthy()
 
 
-def test_the_led_is_red_or_right_one_second_after_its_process_was_killed(
+@pytest.fixture
+def gpio_chips(cluster: BoardCluster, leader: int):
+    """Give a GPIO chip to the LED services that start from now on."""
+    hooks = [board.path(PYTHON_PACKAGES) / "recording_chip.pth" for board in cluster.bench.boards()]
+    for hook in hooks:
+        shutil.copy(recording_chip.__file__, hook.parent)
+        hook.write_text(
+            "import sys; 'raftpi.led' in sys.orig_argv and __import__('recording_chip').install()\n"
+        )
+    yield
+    for hook in hooks:
+        hook.unlink()
+
+
+@pytest.mark.usefixtures("gpio_chips")
+def test_the_led_is_red_one_second_after_its_process_was_killed(
     cluster: BoardCluster, leader: int
 ) -> None:
-    times_ms: list[float] = []
+    reds_ms: list[float] = []
+    rights_ms: list[float] = []
     for number in (leader, *cluster.followers(leader)):
         true_color = BLUE if number == leader else GREEN
         killed = send_signal(cluster.board(number), LED_SERVICE, signal.SIGKILL)
+        # This comes first, because questions to systemd would delay the restart.
+        reds_ms.append(red_after_ms(cluster, number, killed.at_us))
         wait_for_another_process(cluster, number, LED_SERVICE, killed.main_pid)
-        cluster.wait_for_led(number, true_color, TIMEOUT_S)
-        changes = [
-            span.from_us
-            for span in cluster.led(number).changes_after(killed.at_us)
-            if span.color in ("red", true_color)
-        ]
-        times_ms.append((changes[0] - killed.at_us) / 1000)
-    row = cluster.table.add("LED process killed: red or right again", times_ms, limit=LED_LIMIT_MS)
-    assert row.is_within_limit, times_ms
+        changes = cluster.wait_for_led(number, true_color, TIMEOUT_S).changes_after(killed.at_us)
+        rights_ms.append((changes[-1].from_us - killed.at_us) / 1000)
+    row = cluster.table.add("LED process killed: red", reds_ms, limit=LED_LIMIT_MS)
+    cluster.table.add("  right again", rights_ms)
+    assert row.is_within_limit, reds_ms
 
 
 def test_a_stopped_led_service_leaves_the_led_red(cluster: BoardCluster, leader: int) -> None:
