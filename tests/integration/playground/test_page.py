@@ -21,6 +21,7 @@ from tests.integration.playground.visitor import (
     expect_healthy,
     expect_leader,
     headline,
+    kill_leader,
 )
 from tests.support.soak import soak_except
 
@@ -104,8 +105,6 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
 ) -> None:
     page = visit(**DISPLAYS[display]).page
     story = page.get_by_role("region", name="Try it")
-    button = page.get_by_role("button", name="Kill the leader", exact=True)
-    leader = expect_leader(page)
     expect_healthy(page)
     page.screenshot(path=tmp_path / f"{display}-start.png")
     expect(page.get_by_role("navigation").get_by_text("raftpi")).to_be_in_viewport()
@@ -115,8 +114,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
         expect(answer).to_contain_text("Committed")
         expect(answer).to_be_in_viewport(ratio=1)
         assert page.evaluate("scrollY") == 0
-    button.click()
-    expect(page.get_by_role("article", name=leader)).to_contain_text("starts again in")
+    leader = kill_leader(page)
     expect(story).to_contain_text(re.compile(r"\d\.\d seconds later, a majority had elected pi\d"))
     page.screenshot(path=tmp_path / f"{display}-killed.png")
     expect_leader(page, but_not=leader)
@@ -141,11 +139,8 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
 def test_without_a_majority_nobody_leads(visit: Visit) -> None:
     page = visit().page
     expect_healthy(page)
-    button = page.get_by_role("button", name="Kill the leader", exact=True)
-    leader = expect_leader(page)
-    button.click()
-    expect_leader(page, but_not=leader)
-    button.click()
+    expect_leader(page, but_not=kill_leader(page))
+    page.get_by_role("button", name="Kill the leader", exact=True).click()
     expect(headline(page)).to_have_text("No quorum")
     expect(page.get_by_role("region", name="Try it")).to_contain_text("no majority of three")
     # A click can come before the button is disabled. It kills nobody.

@@ -82,9 +82,19 @@ def headline(page: Page) -> Locator:
 
 def expect_leader(page: Page, but_not: str = "nobody", timeout_ms: float = TIMEOUT_MS) -> str:
     """Wait until a node leads, and return its name."""
-    leads = re.compile(rf"^(?!{but_not} )\w+ leads$")
-    expect(headline(page)).to_have_text(leads, timeout=timeout_ms)
-    return (headline(page).text_content() or "").split()[0]
+    # One step waits and reads, because the headline can change at any time.
+    leads = headline(page).filter(has_text=re.compile(rf"^\s*(?!{but_not} )\w+ leads\s*$"))
+    return (leads.text_content(timeout=timeout_ms) or "").split()[0]
+
+
+def kill_leader(page: Page) -> str:
+    """Press the large button, and return the name of the only killed node.
+
+    It may not be the one that led a moment ago: a busy computer causes elections.
+    """
+    page.get_by_role("button", name="Kill the leader", exact=True).click()
+    card = page.get_by_role("article").filter(has_text="starts again in")
+    return re.findall(r"pi\d", card.text_content() or "")[0]
 
 
 def expect_healthy(page: Page, count: int = 3) -> None:
