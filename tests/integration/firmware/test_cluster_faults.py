@@ -18,6 +18,7 @@ from tests.integration.firmware.clusters import (
     longest_key,
     longest_value,
 )
+from tests.support.soak import soak_except
 
 # After each fault, this many operations of each kind must find or change a key.
 DONE_COUNT = 3
@@ -159,7 +160,7 @@ class Faults:
         assert found == {key: (longest_value(key), at) for key, at in self.resting.items()}
 
 
-@pytest.mark.parametrize("member_count", [5, 7])
+@pytest.mark.parametrize("member_count", soak_except([7], [5, 7]))
 @pytest.mark.parametrize(
     "round_count",
     [

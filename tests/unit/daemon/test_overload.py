@@ -45,9 +45,9 @@ PI_4_FACTOR = 4
         pytest.param("transactions", ZERO_FACTOR, marks=SOAK),
         pytest.param("transactions", PI_4_FACTOR, marks=SOAK),
         pytest.param("transactions-with-rights", ZERO_FACTOR, marks=SLOW),
-        pytest.param("reads", ZERO_FACTOR, marks=SLOW),
-        pytest.param("writes", ZERO_FACTOR, marks=SLOW),
-        pytest.param("watches", ZERO_FACTOR, marks=SLOW),
+        pytest.param("reads", ZERO_FACTOR, marks=SOAK),
+        pytest.param("writes", ZERO_FACTOR, marks=SOAK),
+        pytest.param("watches", ZERO_FACTOR, marks=SOAK),
     ],
 )
 def test_ten_times_the_load_slows_the_cluster_but_does_not_stop_it(tmp_path, name, leader_factor):

@@ -10,6 +10,7 @@ from raftpi.fsck.check import inspect
 from raftpi.fsck.reconstruct import DirectoryPayloads, collect_payloads
 from raftpi.fsck.repair import repair
 from raftpi.storage.store import NodeStorage
+from tests.support.soak import soak_except
 from tests.unit.storage.damaged_disks import OTHER_REPLICA_ID, PATH, flipped
 from tests.unit.storage.memory_disk import MemoryDisk
 from tests.unit.storage.script import REPLICA_ID, State, batch, bootstrap_entry, command, state_of
@@ -87,9 +88,9 @@ def check(broken: MemoryDisk, state: State, peer: DirectoryPayloads | None) -> s
 @pytest.mark.parametrize(
     ("mask", "has_peer"),
     [
-        pytest.param(0x01, True, marks=pytest.mark.soak),
+        pytest.param(0x01, True, marks=pytest.mark.slow),
         pytest.param(0x80, False, marks=pytest.mark.soak),
-        pytest.param(0xFF, True, marks=pytest.mark.slow),
+        pytest.param(0xFF, True, marks=pytest.mark.soak),
     ],
 )
 def test_every_byte_flipped(mask: int, has_peer: bool) -> None:
@@ -129,13 +130,14 @@ def test_every_two_nearby_bytes_flipped() -> None:
 
 
 @pytest.mark.slow
-def test_every_byte_of_the_snapshots_flipped() -> None:
+@pytest.mark.parametrize("step", soak_except([3], [3, 1]))
+def test_bytes_of_the_snapshots_flipped(step: int) -> None:
     """This is damage although the node starts, and a repair removes it."""
     disk, past = two_kept()
     for path, length in files(disk):
         if not path.endswith(".snap"):
             continue
-        for offset in range(length):
+        for offset in range(0, length, step):
             broken = flipped(disk, path, offset)
             found = inspect(broken, PATH)
             assert (found.verdict.starts, found.exit_code) == (True, 12)

@@ -323,7 +323,7 @@ def test_the_search_finds_a_plan_that_does_not_wait_for_successors(monkeypatch):
             search(seed, round_count=0)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_many_seeds():
     verbs = sum(map(search, range(1, 17)), Counter())
     assert set(verbs) >= {"add", "replace", "remove", "transfer", "wait", "done"}

@@ -8,6 +8,7 @@ import pytest
 
 from raftpi.errors import StorageFailure
 from raftpi.raft.ready import Batch
+from tests.support.soak import soak_except
 from tests.unit.storage.memory_disk import MemoryDisk, PowerCut
 from tests.unit.storage.script import (
     Account,
@@ -62,10 +63,11 @@ def goes_on(disk: MemoryDisk, state: State) -> None:
 
 
 @pytest.mark.slow
-def test_after_a_power_cut_at_any_effect_the_acknowledged_state_is_recovered() -> None:
+@pytest.mark.parametrize("rounds", soak_except([1], [1, 2]))
+def test_after_a_power_cut_at_any_effect_the_acknowledged_state_is_recovered(rounds: int) -> None:
     for count in range(effects_of_a_life()):
         disk, account = life_cut_after(count)
-        for seed, keep in enumerate(KEEPS * 2):
+        for seed, keep in enumerate(KEEPS * rounds):
             after = disk.crash(Random(count * 100 + seed), keep)
             store = open_store(after, segment_bytes=SEGMENT_BYTES)
             state = state_of(store.recovered)

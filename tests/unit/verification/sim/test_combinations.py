@@ -10,6 +10,7 @@ from raftpi.verification.sim.plan import COMBINATION, SimulationPlan, draw
 from raftpi.verification.sim.run import SimulationRun, run_plan, run_seed
 from raftpi.verification.sim.trace import Trace
 from raftpi.verification.sim.virtual_time import SeededRandom
+from tests.support.soak import soak_except
 from tests.unit.verification.sim.broken import VOTING_AHEAD
 
 EVERY_RARE_STATE = [rare_state for group in RARE_STATES for rare_state in group]
@@ -56,14 +57,15 @@ def test_each_rare_state_can_be_reached(rare_state: RareState) -> None:
 
 
 @pytest.mark.slow
-def test_the_cluster_recovers_from_combinations() -> None:
+@pytest.mark.parametrize("seed_count", soak_except([2], [2, 5]))
+def test_the_cluster_recovers_from_combinations(seed_count: int) -> None:
     met_count = 0
-    for seed in range(5):
+    for seed in range(seed_count):
         lines: list[str] = []
         report = run_plan(make_plan(seed, combination_count=6), on_line=lines.append)
         assert not report.failed, f"seed {seed}: {report.text}"
         met_count += sum("  sim      on pi" in line for line in lines)
-    assert met_count > 15
+    assert met_count > 3 * seed_count
 
 
 def test_combinations_do_not_change_what_else_a_seed_draws() -> None:

@@ -12,9 +12,7 @@ from tests.correctness.mutants.mutant import COORDINATION_RUNS
 SOAK_SEEDS = {3: range(7_000), 5: range(7_000, 10_000)}
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(20), pytest.param(range(20, 50), marks=[pytest.mark.slow, pytest.mark.alone])]
-)
+@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 50), marks=pytest.mark.soak)])
 def test_one_holder_complete_watches_and_linearizable_transactions(seeds) -> None:
     operation_count = 0
     for report in run_seeds(seeds, COORDINATION_RUNS, jobs=os.cpu_count() or 1):

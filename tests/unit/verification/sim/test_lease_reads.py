@@ -97,8 +97,7 @@ def answers(monkeypatch):
     "seeds",
     [
         range(2),
-        pytest.param(range(2, 10), marks=pytest.mark.slow),
-        pytest.param(range(10, 30), marks=pytest.mark.soak),
+        pytest.param(range(2, 30), marks=pytest.mark.soak),
     ],
     ids=str,
 )

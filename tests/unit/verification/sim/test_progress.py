@@ -25,10 +25,9 @@ LOCKS = PlanOverrides(progress=True, coordination=True)
     ("count", "jobs"),
     [
         (6, 1),
-        pytest.param(12, 1, marks=pytest.mark.slow),
         pytest.param(3_000, os.cpu_count(), marks=pytest.mark.soak),
     ],
-    ids=["quick", "slow", "soak"],
+    ids=["quick", "soak"],
 )
 def test_no_seed_fails(count, jobs, runs):
     for report in run_seeds(range(count), runs, jobs=jobs):

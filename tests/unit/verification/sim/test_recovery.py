@@ -37,8 +37,8 @@ def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
 @pytest.mark.parametrize(
     "seeds",
     [
-        pytest.param(range(12), marks=pytest.mark.slow),
-        pytest.param(range(12, 3_000), marks=pytest.mark.soak),
+        pytest.param(range(4), marks=pytest.mark.slow),
+        pytest.param(range(4, 3_000), marks=pytest.mark.soak),
     ],
 )
 def test_more_seeds(seeds: range) -> None:
