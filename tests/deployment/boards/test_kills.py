@@ -122,6 +122,7 @@ def test_the_led_is_red_one_second_after_its_process_was_killed(
     for number in (leader, *cluster.followers(leader)):
         true_color = BLUE if number == leader else GREEN
         killed = send_signal(cluster.board(number), LED_SERVICE, signal.SIGKILL)
+        assert cluster.led(number).color_at(killed.at_us) != "red"
         # This comes first, because questions to systemd would delay the restart.
         reds_ms.append(red_after_ms(cluster, number, killed.at_us))
         wait_for_another_process(cluster, number, LED_SERVICE, killed.main_pid)

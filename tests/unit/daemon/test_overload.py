@@ -47,7 +47,7 @@ PI_4_FACTOR = 4
         pytest.param("transactions-with-rights", ZERO_FACTOR, marks=SLOW),
         pytest.param("reads", ZERO_FACTOR, marks=SOAK),
         pytest.param("writes", ZERO_FACTOR, marks=SOAK),
-        pytest.param("watches", ZERO_FACTOR, marks=SOAK),
+        pytest.param("watches", ZERO_FACTOR, marks=SLOW),
     ],
 )
 def test_ten_times_the_load_slows_the_cluster_but_does_not_stop_it(tmp_path, name, leader_factor):

@@ -15,6 +15,7 @@ from raftpi.node import CommandCommitted, RequestRejected
 from raftpi.node.status import status_of
 from raftpi.raft.configuration import is_quorum
 from raftpi.verification.sim.cluster import QuorumSets, VirtualCluster
+from tests.support.soak import soak_except
 
 S = 1_000_000
 LOOK_US = 100_000
@@ -323,7 +324,8 @@ def test_the_search_finds_a_plan_that_does_not_wait_for_successors(monkeypatch):
             search(seed, round_count=0)
 
 
-@pytest.mark.soak
-def test_many_seeds():
-    verbs = sum(map(search, range(1, 17)), Counter())
+@pytest.mark.slow
+@pytest.mark.parametrize("count", soak_except([5], [5, 16]))
+def test_many_seeds(count):
+    verbs = sum(map(search, range(1, count + 1)), Counter())
     assert set(verbs) >= {"add", "replace", "remove", "transfer", "wait", "done"}
