@@ -10,6 +10,7 @@ import pytest
 from tests.deployment.boards.bench import network
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.clock import now_us
+from tests.deployment.boards.deployment import STRIP_BOARD
 from tests.deployment.boards.led_history import GREEN, RED_AND_YELLOW, RED_BLINKING
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
@@ -20,12 +21,18 @@ TIMEOUT_S = 30
 def test_a_board_with_an_erased_disk_has_no_vote_until_it_is_replaced(
     cluster: BoardCluster, leader: int
 ) -> None:
-    erased, other = cluster.followers(leader)
+    # The board with the strip has most to set up again.
+    erased = STRIP_BOARD
+    if leader == erased:
+        cluster.board(leader).run("systemctl", "restart", "raftpi")
+        leader = cluster.wait_until_healthy()
+    [other] = {1, 2, 3} - {erased, leader}
     board = cluster.board(erased)
     with cluster.writing() as writing:
         board.erase_disk()
         cluster.bench.power([board])
         cluster.deployment.install_recording_pins(board)
+        cluster.deployment.add_strip()  # the stand-in for its SPI device was on the disk
         run = cluster.deployment.run_playbook()
         assert run.exit_code == 0, run.printed[-6000:]
         assert f"pi{erased}" in run.printed
