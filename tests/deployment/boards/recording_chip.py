@@ -10,7 +10,7 @@ import time
 
 from raftpi.led import kernel_gpio
 
-# Of the first attribute's values in struct gpio_v2_line_request.
+# Where the output levels are in struct gpio_v2_line_request.
 LEVELS_OFFSET = 328
 
 

@@ -48,6 +48,16 @@ def test_simulated_pins_need_no_request(monkeypatch: pytest.MonkeyPatch, tmp_pat
     assert kernel_gpio.held is None
 
 
+def test_the_service_shows_red_before_its_slow_imports() -> None:
+    program = (
+        "import runpy, sys; from raftpi.led import kernel_gpio; "
+        "kernel_gpio.show_red = lambda *_: print('red', {'gpiozero', 'zmq'} & set(sys.modules)); "
+        "runpy.run_module('raftpi.led', run_name='__main__')"
+    )
+    printed = subprocess.check_output([sys.executable, "-c", program, "--help"], text=True)
+    assert printed.splitlines()[0] == "red set()"
+
+
 def test_a_machine_without_gpio_pins_is_no_error(tmp_path: Path) -> None:
     program = (
         "import os, sys; from raftpi.led import kernel_gpio; "
