@@ -379,8 +379,10 @@ def test_nobody_is_told_that_a_candidate_leads_who_has_given_up(client, own) -> 
 def test_an_observer_notices_a_node_that_hangs_within_the_time_to_live(cluster, client) -> None:
     told = iter(client.election("controller", 2).observe())
     assert next(told) is None
-    threading.Timer(0.1, lambda: client.election("controller", 30).stand("first")).start()
+    candidate = threading.Timer(0.1, lambda: client.election("controller", 30).stand("first"))
+    candidate.start()
     assert next(told).value == b"first"
+    candidate.join()  # the observer may be told before the candidate has its answer
     asked = [one for node in cluster.nodes.values() for one in node.requests]
     assert max(getattr(request, "wait_ms", 0) for request in asked) == 500
 
