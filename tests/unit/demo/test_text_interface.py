@@ -69,9 +69,15 @@ def test_an_invalid_line_does_not_end_the_demo(demo: FakeSession) -> None:
     assert "✓ Committed" in output
 
 
-def test_a_waiting_command_is_pending_first(demo: FakeSession) -> None:
+def test_a_waiting_command_is_pending_first(demo: FakeSession, monkeypatch) -> None:
+    pending_text = demo.session.pending_text
+
+    def let_the_command_end() -> str:
+        demo.store.go.set()
+        return pending_text()
+
     demo.store.go.clear()
-    threading.Timer(0.2, demo.store.go.set).start()
+    monkeypatch.setattr(demo.session, "pending_text", let_the_command_end)
     demo.store.outcome = Timeout("no answer in 5 s")
     output = piped(demo, "SET a 1\n")
     assert output.index("⏳ Pending…") < output.index("? Unknown: no answer in 5 s")
