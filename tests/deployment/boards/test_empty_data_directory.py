@@ -18,12 +18,17 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 TIMEOUT_S = 30
 
 
+def wait_for_leader(cluster: BoardCluster) -> int:
+    """Return the leader. A single poll may miss its answer."""
+    return cluster.wait_for(lambda poll: poll.leader() != 0, "a leader", TIMEOUT_S).leader()
+
+
 def test_a_board_with_an_erased_disk_has_no_vote_until_it_is_replaced(
     cluster: BoardCluster, leader: int
 ) -> None:
     # The board with the strip has most to set up again.
     erased = STRIP_BOARD
-    if leader == erased:
+    while leader == erased:
         cluster.board(leader).run("systemctl", "restart", "raftpi")
         leader = cluster.wait_until_healthy()
     [other] = {1, 2, 3} - {erased, leader}
@@ -47,7 +52,7 @@ def test_a_board_with_an_erased_disk_has_no_vote_until_it_is_replaced(
         writing.wait_for_progress()
 
         # It has no vote: without the other follower, the leader has no quorum.
-        current_leader = cluster.polls()[-1].leader()
+        current_leader = wait_for_leader(cluster)
         network.pull(other if current_leader == leader else leader)
         cut_us = now_us()
         cluster.wait_for_led(current_leader, RED_BLINKING, TIMEOUT_S)
@@ -60,7 +65,7 @@ def test_a_board_with_an_erased_disk_has_no_vote_until_it_is_replaced(
         printed = cluster.deployment.raftpi("member", "replace", f"pi{erased}", timeout_s=60)
         assert f"pi{erased}" in printed
         cluster.wait_for_led(erased, GREEN, TIMEOUT_S)
-        current_leader = cluster.polls()[-1].leader()
+        current_leader = wait_for_leader(cluster)
         [absent] = {1, 2, 3} - {erased, current_leader}
         network.pull(absent)
         writing.wait_for_progress()

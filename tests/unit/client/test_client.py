@@ -2,6 +2,7 @@
 
 import socket as plain
 import threading
+from contextlib import suppress
 
 import pytest
 
@@ -225,7 +226,7 @@ def test_a_server_of_another_protocol_counts_as_no_answer(
                 connection, _ = listener.accept()
             except OSError:
                 return
-            with connection:
+            with connection, suppress(ConnectionError):  # the client may close first
                 connection.sendall(says)
                 connection.recv(1000)
 
