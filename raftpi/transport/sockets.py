@@ -25,6 +25,7 @@ import zmq
 
 from raftpi.errors import StorageFailure
 from raftpi.system import waiting
+from raftpi.transport.borrowed_socket import BorrowedSocket
 from raftpi.transport.client_protocol import FRAME_BYTES
 
 Context: TypeAlias = "zmq.Context[zmq.Socket[bytes]]"
@@ -240,11 +241,8 @@ def repeat_soon(descriptor: int) -> None:
     Nothing happens if the connection has already ended, whatever the descriptor is now.
     """
     if sys.platform == "linux":
-        with (
-            suppress(OSError),
-            socket.fromfd(descriptor, socket.AF_INET, socket.SOCK_STREAM) as connection,
-        ):
-            connection.setsockopt(socket.IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1)
+        with suppress(OSError):
+            BorrowedSocket(descriptor).setsockopt(socket.IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1)
 
 
 class ConnectionMonitor:

@@ -9,6 +9,8 @@ import sys
 from contextlib import suppress
 from typing import NamedTuple
 
+from raftpi.transport.borrowed_socket import BorrowedSocket
+
 # Of `struct tcp_info` in linux/tcp.h: retransmits, probes, last_data_recv, last_ack_recv, rtt,
 # bytes_acked and bytes_received.
 _FIELDS = struct.Struct("=2xBB48xII8xI48xQQ")
@@ -29,11 +31,8 @@ def tcp_info(descriptor: int) -> TcpInfo | None:
     """Return the state of a connection, or None for a Unix socket and on other systems."""
     if sys.platform == "linux":
         with suppress(OSError, struct.error):
-            connection = socket.socket(socket.AF_INET, socket.SOCK_STREAM, 0, descriptor)
-            try:
-                data = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _FIELDS.size)
-            finally:
-                connection.detach()  # the descriptor belongs to libzmq
+            connection = BorrowedSocket(descriptor)
+            data = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _FIELDS.size)
             retransmits, probes, data_ms, acknowledgement_ms, *others = _FIELDS.unpack(data)
             return TcpInfo(
                 retransmits + probes > 0, data_ms * 1000, acknowledgement_ms * 1000, *others
