@@ -255,11 +255,12 @@ def test_a_watchdog_time_that_the_owner_has_chosen_is_rebuilt(time_s, expected):
 
 
 def test_the_boards_store_each_variable_that_is_not_for_one_run():
-    text = (paths.ROLE / "defaults/main.yml").read_text().partition("# --- single playbooks")[0]
-    others = {
-        name.removeprefix("raftpi_") for name in yaml.safe_load(text).keys() - RECORD["SETTINGS"]
-    }
-    assert others == {"wheel", "clients", "web_tokens", "strict", "restart_anyway"}
+    texts = (paths.ROLE / "defaults/main.yml").read_text().partition("# --- single playbooks")
+    settings, for_one_run = (yaml.safe_load(text).keys() for text in (texts[0], "".join(texts[1:])))
+    others = {name.removeprefix("raftpi_") for name in settings - RECORD["SETTINGS"]}
+    overrides = {"restart_anyway", "allow_data_in_memory"}
+    assert others == {"wheel", "clients", "web_tokens", "strict", *overrides}
+    assert for_one_run.isdisjoint(RECORD["SETTINGS"])
 
 
 def test_the_copy_keeps_absent_boards_and_removed_keys():

@@ -7,8 +7,8 @@ hashes of tokens that once had access. Present ones are in the files that grant 
 import base64
 import json
 
-# Only what describes a board: nothing about the login, and no path or command of this computer. The
-# id, name, address and priority are in raftpi.toml.
+# Only what describes a board: nothing about the login, no path or command of this computer, and
+# nothing that overrides a guard. The id, name, address and priority are in raftpi.toml.
 SETTINGS = tuple(
     f"raftpi_{name}"
     for names in (
@@ -16,8 +16,7 @@ SETTINGS = tuple(
         "lamp lamp_settings pin_factory lamp_environment boot_lamp strip strip_settings",
         "web web_listen web_settings backup backup_keep notify_url notify_command heartbeat_url",
         "tune_network static_address gateway dns interface peer_port client_port status_port",
-        "watchdog watchdog_s keep_journal allow_data_in_memory",
-        "ready_timeout_s status_timeout_s vote_timeout_s show_timeout_s",
+        "watchdog watchdog_s keep_journal ready_timeout_s status_timeout_s",
     )
     for name in names.split()
 )
