@@ -4,7 +4,7 @@
 - name: Check that a board is named
   ansible.builtin.assert:
     that: raftpi_board != ''
-    fail_msg: "Say which board: -e raftpi_board=NAME"
+    fail_msg: "Say which board: make boards-remove raftpi_board=NAME"
     quiet: true
   run_once: true
 

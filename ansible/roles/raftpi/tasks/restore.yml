@@ -5,7 +5,7 @@
 - name: Check that there is a backup
   ansible.builtin.assert:
     that: raftpi_backup_file is file
-    fail_msg: "Name a backup on this computer: -e raftpi_backup_file=FILE. `raftpi backup FILE` makes one"
+    fail_msg: "Name a backup on this computer: make boards-restore raftpi_backup_file=FILE. `raftpi backup FILE` makes one"
     quiet: true
   run_once: true
 

@@ -3,8 +3,8 @@
   ansible.builtin.assert:
     that: raftpi_board == 'all' or raftpi_members | raftpi_find_board(raftpi_board) != {}
     fail_msg: >-
-      Say which board: -e raftpi_board=NAME, with a name of the inventory ({{ raftpi_members | map(attribute='name') |
-      join(', ') }}), or -e raftpi_board=all
+      Say which board: make boards-uninstall raftpi_board=NAME, with a name of the inventory
+      ({{ raftpi_members | map(attribute='name') | join(', ') }}), or raftpi_board=all
     quiet: true
   run_once: true
 
