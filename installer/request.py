@@ -15,6 +15,8 @@ OWN_VARIABLES = ("PLAYBOOK", "BOARDS", "ARGS", "YES", "FORCE", "PYTHON", "VENV")
 PATH_VARIABLES = ("raftpi_wheel", "raftpi_backup_file")
 # Others could change the inventory or the login, after the installer has checked them.
 OPTIONS = re.compile(r"((--check|--diff|-v+|--limit[ =]\S+) )*")
+# The others would ignore raftpi_board, and change all boards.
+FOR_ONE_BOARD = ("add", "replace", "remove", "rotate-keys", "restore", "start", "stop", "uninstall")
 YES = ("1", "y", "yes", "true")
 
 
@@ -63,6 +65,11 @@ def parse(words: Sequence[str]) -> Request:
         _check_playbook(playbook, given.keys() - variables.keys())
     elif given.get("ARGS") or any("--check" in value for value in given.values()):
         raise UsageError("Only a single playbook takes ARGS, as in: make boards-site ARGS=--check")
+    if "raftpi_board" in variables and playbook not in FOR_ONE_BOARD:
+        raise UsageError(
+            f"Only these playbooks take raftpi_board: {', '.join(FOR_ONE_BOARD)}. To apply the "
+            "inventory or a release to one board: make boards-site ARGS='--limit NAME'"
+        )
     options = given.get("ARGS", "").split()
     if not OPTIONS.fullmatch("".join(f"{word} " for word in options)):
         raise UsageError(

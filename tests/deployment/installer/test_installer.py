@@ -166,6 +166,8 @@ def test_ansible_gets_a_locale_that_exists(own, used):
         ("PLAYBOOK=stop BOARDS=pi3", "write raftpi_board=NAME"),
         ("PLAYBOOK=stop raftpi_bord=pi3", "did you mean raftpi_board"),
         ("PLAYBOOK=stop raftpi_board=", "is empty"),
+        ("PLAYBOOK=upgrade raftpi_board=pi1", "--limit NAME"),
+        ("raftpi_board=pi1", "Only these playbooks take raftpi_board"),
         ("PLAYBOOK=inventory.example", "only: add, demo, readdress"),
         ("PLAYBOOK=site ARGS=-iother.yml", "ARGS takes"),
         ("ARG=--check", "make boards-site ARGS=--check"),
