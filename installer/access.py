@@ -17,6 +17,10 @@ from raftpi.system.durable_file import replace_file
 OTHER_WAYS = """\
 Or move the inventory away, and get that of the boards with: make boards BOARDS='{}'
 If this inventory is right, add FORCE=1. No board was changed."""
+REMOVED_BOARD = """\
+{inventory} lists {name}, which was removed from the cluster.
+This run would give it its access back, so no board was changed. Delete it in the inventory.
+Or add it to the cluster again: make boards-add raftpi_board={name}"""
 
 
 def check(states: Sequence[State]) -> None:
@@ -37,6 +41,20 @@ def check(states: Sequence[State]) -> None:
         head = f"{paths.INVENTORY} is outdated:"
         last = OTHER_WAYS.format(" ".join(state.board.target for state in states))
         raise UsageError("\n".join([head, *yaml_text.indented([*dict.fromkeys(found)]), last]))
+
+
+def check_boards(states: Sequence[State], *, joining: Sequence[State]) -> None:
+    """Raise UsageError if the inventory lists a removed board that is not `joining` again.
+
+    The playbooks let the members trust the keys of each board in the inventory.
+    """
+    with_data = [state for state in states if state.id and state.has_data]
+    for state in (one for one in with_data if one.wanted.id and one not in joining):
+        others = [{one["id"] for one in other.members} for other in with_data if other != state]
+        # A single board may have missed the change.
+        if 2 * sum(state.id not in ids for ids in others) > len(others):
+            name = state.wanted.name
+            raise UsageError(REMOVED_BOARD.format(inventory=paths.INVENTORY, name=name))
 
 
 def remember(entries: Iterable[Table], *, are_applied: bool = False) -> None:

@@ -41,6 +41,17 @@ def hosts(states: Sequence[State]) -> dict[str, Table]:
     return found
 
 
+def unknown_members(states: Sequence[State]) -> list[str]:
+    """Return the names of the members that are not among `states`, and whose settings none has."""
+    first = next(state for state in states if state.id)
+    return [
+        member["name"]
+        for member in first.members
+        if first.stored_settings(member["id"]) is None
+        and not any(state.is_member(member) for state in states)
+    ]
+
+
 def tokens_text(states: Sequence[State]) -> str:
     """Return the token file of the boards, or "". Raises UsageError if they differ."""
     gateways = [state for state in states if state.has_tokens]

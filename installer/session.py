@@ -34,9 +34,11 @@ If a board is lost for good, write its SD card again. Or run this, and delete it
     make boards-remove raftpi_board=NAME
 To apply the inventory to the other boards meanwhile: make boards-site"""
 IF_LOST_WITHOUT_INVENTORY = "To get the inventory back, it is enough to name the boards that run."
-FILES_WOULD_CHANGE = """\
-With the inventory that could be rebuilt, these files would change:
-{}
+FILES_WOULD_CHANGE = "With the inventory that could be rebuilt, these files would change:"
+NOT_COMPARED = """\
+The boards have no copy of the settings of {}. Name all boards that run in BOARDS.
+A board that is off cannot be compared, and would get the settings of another one."""
+USE_DRAFT = """\
 No board was changed. Add your settings to {}
 (inventory.example.yml shows them), and rename it to inventory.yml. Then compare, and go on:
     make boards-site ARGS='--check --diff'
@@ -54,6 +56,15 @@ class Session:
 
     def apply(self) -> bool:
         """Make the boards as the owner wants them. Return whether the plan is complete."""
+        try:
+            return self._apply()
+        except BaseException:
+            # The next run finds the new key in the inventory, and so gives no advice.
+            if self._advice:
+                print(f"\n{self._advice}")
+            raise
+
+    def _apply(self) -> bool:
         request, had_inventory = self._request, inventory.exists()
         if not had_inventory:
             self._create_inventory()
@@ -71,12 +82,14 @@ class Session:
         states, lines = _with_new_hosts(described, new)
         self._ansible.inventories = [paths.INVENTORY]
         plan.check_majority(states)
+        votes = plan.without_vote(states) if request.can_agree else {}
+        if not request.is_forced:
+            access.check_boards(described, joining=votes.get("add", []))
 
         text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
         self._agree_on_plan(states, lines)
         if text:
             inventory.write(text)
-        votes = plan.without_vote(states) if request.can_agree else {}
         print(f"This takes some minutes. Ansible's output goes to {paths.LOG}.")
         for playbook in votes or ["site"]:
             self._ansible.play(playbook)
@@ -98,9 +111,13 @@ class Session:
         changes_keys = request.playbook in (*INSTALLING, "remove")
         if changes_keys:
             states = self._describe_and_check(boards, offers_access=False)
-            if request.playbook in INSTALLING and plan.is_downgrade(states):
-                print("\n".join(plan.release_steps(states)))
-                self._confirm_downgrade()
+            if not request.is_forced:
+                chosen = [one for one in states if named in ("", one.board.name)]
+                access.check_boards(states, joining=chosen if request.playbook == "add" else [])
+            if request.playbook in INSTALLING and (steps := plan.release_steps(states)):
+                print("\n".join(steps))
+                if plan.is_downgrade(states):
+                    self._confirm_downgrade()
         limit = _limit(named, listed) if request.playbook in ("stop", "start") else []
         shows_all = bool(request.options) or request.playbook == "demo"
         failure = None
@@ -162,8 +179,10 @@ class Session:
         names = {variables["raftpi_id"]: name for name, variables in hosts.items()}
         boards = [replace(one.board, name=names[one.id]) for one in installed]
         self._ansible.inventories = [paths.DRAFT]
+        if unknown := rebuild.unknown_members(states):
+            raise _stop_at_draft(NOT_COMPARED.format(", ".join(unknown)))
         if changed := rebuild.changed_settings(self._ansible.preview([one.name for one in boards])):
-            raise UsageError(FILES_WOULD_CHANGE.format("\n".join(changed), paths.DRAFT))
+            raise _stop_at_draft(FILES_WOULD_CHANGE, *changed)
         print(f"\n{text}")
         for token in source.tokens:
             print("Token:", yaml_text.value({k: v for k, v in token.items() if k != "sha256"}))
@@ -213,6 +232,10 @@ class Session:
         )
         if self._request.can_agree:
             self._request.confirm("Install the older one?")
+
+
+def _stop_at_draft(*lines: str) -> UsageError:
+    return UsageError("\n".join([*lines, USE_DRAFT.format(paths.DRAFT)]))
 
 
 def _limit(named: str, boards: Sequence[Board]) -> list[str]:

@@ -36,7 +36,9 @@ def run(monkeypatch, capsys):
         monkeypatch.setattr("sys.stdin.isatty", lambda: answer is not None)
         monkeypatch.setattr("builtins.input", lambda _: answer)
         monkeypatch.setattr(Ansible, "probe", lambda _: [one.board for one in states])
-        monkeypatch.setattr(Ansible, "describe", lambda *_, **__: states)
+        monkeypatch.setattr(
+            Ansible, "describe", lambda _, boards, **__: [s for s in states if s.board in boards]
+        )
         monkeypatch.setattr(
             Ansible, "play", lambda _, name, words=(), **__: played.extend([name, *words])
         )
@@ -85,7 +87,42 @@ def test_only_the_named_board_is_stopped(run, home):
 def test_the_old_settings_of_a_removed_board_are_not_in_the_plan(run):
     record = {"settings": {number: {"raftpi_lamp": False} for number in "14"}}
     assert "Change raftpi_lamp" in run(three(record=record))[2]
-    assert "Change raftpi_lamp" not in run([*three(), state(4, record=record)])[2]
+    printed = run([*three(), state(4, record=record)], "YES=1")[2]
+    assert "Add pi4" in printed
+    assert "Change raftpi_lamp" not in printed
+
+
+@pytest.mark.parametrize("texts", [{}, {"status": ""}], ids=["running", "stopped"])
+@pytest.mark.parametrize(
+    "words", ["", "PLAYBOOK=site", "PLAYBOOK=remove raftpi_board=3", "PLAYBOOK=add raftpi_board=3"]
+)
+def test_a_removed_board_does_not_get_its_access_back(run, home, words, texts):
+    for name in ("site", "remove", "add"):
+        (home / f"{name}.yml").touch()
+    states = [*three(texts=texts), state(4, texts={"status": ""})]
+    code, played, printed = run(states, words)
+    assert (code, played) == (1, [])
+    assert "lists pi4, which was removed" in printed
+    assert run(states, f"{words} FORCE=1")[0] == 0
+
+
+def test_a_removed_board_can_be_added_again(run, home):
+    for name in ("remove", "add"):
+        (home / f"{name}.yml").touch()
+    states = [*three(), state(4, texts={"status": ""})]
+    assert run(states, answer="n")[1] == []
+    assert run(states, answer="y")[1] == run(states, "PLAYBOOK=add")[1] == ["add"]
+    assert run(states, "PLAYBOOK=remove raftpi_board=4")[1] == ["remove"]
+
+
+def test_a_board_that_one_other_does_not_know_yet_was_not_removed(run):
+    behind = state(1, settings=state(1).config | {"member": state(1).members[:2]})
+    assert run([behind, state(2), state(3)])[:2] == (0, ["site"])
+
+
+def test_each_playbook_that_installs_a_release_prints_both_versions(run, home):
+    (home / "rotate-keys.yml").touch()
+    assert "from 0.3.0 to 0.4.0" in run(three(current="0.3.0-b"), "PLAYBOOK=rotate-keys")[2]
 
 
 def test_only_an_older_version_needs_an_answer(run):
@@ -137,6 +174,27 @@ def test_a_computer_gets_a_key_and_a_token_only_if_its_owner_agrees(home):
         INVENTORY + "      - {name: laptop-3, role: admin"
     )
     assert 'name = "laptop-3"' in (home / "tokens.toml").read_text()
+
+
+def test_a_run_that_fails_still_says_how_to_remove_a_lost_computer(run, monkeypatch):
+    monkeypatch.setattr(own_access, "offer", lambda *_, **__: "If another one is lost")
+    states = [state(1, texts={"status": ""}), state(2, is_new=True), state(3, is_new=True)]
+    for boards, expected in ((states, 1), (three(), 0)):
+        code, _, printed = run(boards, "YES=1")
+        assert (code, printed.count("If another one is lost")) == (expected, 1)
+
+
+def test_a_board_without_a_copy_of_its_settings_is_not_left_out_of_a_rebuild(run, monkeypatch):
+    monkeypatch.setattr(Ansible, "preview", lambda *_: [])
+    paths.INVENTORY.unlink()
+    of_old_release = three(texts={"inventory.json": ""})
+    code, played, printed = run(of_old_release[:1], "pi1.local YES=1")
+    assert (code, played, paths.INVENTORY.exists()) == (1, [], False)
+    assert "no copy of the settings of pi2, pi3" in printed
+    assert "pi3.local" in paths.DRAFT.read_text()
+    assert rebuild.unknown_members([*of_old_release[:2], state(3, is_new=True)]) == []
+    with_copy = state(1, record={"settings": {number: {} for number in "123"}})
+    assert rebuild.unknown_members([with_copy]) == []
 
 
 def test_a_new_key_hides_no_clients_of_another_group():
