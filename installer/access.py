@@ -7,20 +7,22 @@ removed.
 
 import hashlib
 import json
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from installer import paths, role, yaml_text
-from installer.state import State, Table, current
+from installer.board import Board
+from installer.state import State, Table, cluster_of, current
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
 
 OTHER_WAYS = """\
 Or move the inventory away, and get that of the boards with: make boards BOARDS='{}'
 If this inventory is right, add FORCE=1. No board was changed."""
-REMOVED_BOARD = """\
-{inventory} lists {name}, which was removed from the cluster.
-This run would give it its access back, so no board was changed. Delete it in the inventory.
-Or add it to the cluster again: make boards-add raftpi_board={name}"""
+REMOVED_BOARDS = """\
+{} lists boards that were removed from the cluster: {}.
+This run would trust their keys again, so no board was changed. Delete them in the inventory.
+Or add them to the cluster again: make boards-add"""
 
 
 def check(states: Sequence[State]) -> None:
@@ -43,18 +45,21 @@ def check(states: Sequence[State]) -> None:
         raise UsageError("\n".join([head, *yaml_text.indented([*dict.fromkeys(found)]), last]))
 
 
-def check_boards(states: Sequence[State], *, joining: Sequence[State]) -> None:
-    """Raise UsageError if the inventory lists a removed board that is not `joining` again.
+def check_boards(listed: Iterable[Board], states: Sequence[State]) -> None:
+    """Raise UsageError if the playbooks would let a member trust one of these boards again.
 
-    The playbooks let the members trust the keys of each board in the inventory.
+    They take the keys of each board in the inventory from that board, or else from any other one.
     """
-    with_data = [state for state in states if state.id and state.has_data]
-    for state in (one for one in with_data if one.wanted.id and one not in joining):
-        others = [{one["id"] for one in other.members} for other in with_data if other != state]
-        # A single board may have missed the change.
-        if 2 * sum(state.id not in ids for ids in others) > len(others):
-            name = state.wanted.name
-            raise UsageError(REMOVED_BOARD.format(inventory=paths.INVENTORY, name=name))
+    members, reached = _member_ids(states), {state.board.name: state for state in states}
+    trusted = [state.trusted_ids for state in with_keys(states) if state.id in members]
+    found = []
+    for board in listed:
+        own, holders = reached.get(board.name), [board.id in ids for ids in trusted]
+        has_old_keys = own.id and own.has_data if own else any(holders)
+        if board.id and board.id not in members and has_old_keys and not all(holders):
+            found.append(board.name)
+    if found:
+        raise UsageError(REMOVED_BOARDS.format(paths.INVENTORY, ", ".join(found)))
 
 
 def remember(entries: Iterable[Table], *, are_applied: bool = False) -> None:
@@ -92,6 +97,15 @@ def changes(states: Sequence[State]) -> tuple[list[str], list[str]]:
 
 def label(entry: Table) -> str:
     return f"the {'key' if 'public' in entry else 'token'} {yaml_text.value(entry.get('name'))}"
+
+
+def _member_ids(states: Sequence[State]) -> set[int]:
+    """Return those that the leader lists, or without one, that half of the boards list."""
+    if members := cluster_of(states)["members"]:
+        return {member["id"] for member in members}
+    installed = [state for state in states if state.id]
+    counts = Counter(member["id"] for state in installed for member in state.members)
+    return {number for number, count in counts.items() if 2 * count >= len(installed)}
 
 
 def _replaced(states: Sequence[State]) -> list[Table]:

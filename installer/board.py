@@ -29,6 +29,11 @@ class Board:
     is_busy: bool = False
 
     @property
+    def id(self) -> int:
+        """Its raftpi_id, or 0 if the inventory has none for it."""
+        return int(self.aliases[0]) if self.aliases and self.aliases[0].isdecimal() else 0
+
+    @property
     def target(self) -> str:
         """The argument for ssh."""
         return f"{self.user}@{self.host}" if self.user else self.host

@@ -36,8 +36,8 @@ To apply the inventory to the other boards meanwhile: make boards-site"""
 IF_LOST_WITHOUT_INVENTORY = "To get the inventory back, it is enough to name the boards that run."
 FILES_WOULD_CHANGE = "With the inventory that could be rebuilt, these files would change:"
 NOT_COMPARED = """\
-The boards have no copy of the settings of {}. Name all boards that run in BOARDS.
-A board that is off cannot be compared, and would get the settings of another one."""
+The boards have no copy of the settings of {}, which would get those of another board.
+Name all boards in BOARDS. If you cannot, check the settings yourself:"""
 USE_DRAFT = """\
 No board was changed. Add your settings to {}
 (inventory.example.yml shows them), and rename it to inventory.yml. Then compare, and go on:
@@ -83,8 +83,7 @@ class Session:
         self._ansible.inventories = [paths.INVENTORY]
         plan.check_majority(states)
         votes = plan.without_vote(states) if request.can_agree else {}
-        if not request.is_forced:
-            access.check_boards(described, joining=votes.get("add", []))
+        self._check_boards(boards, described, joining=[one.board for one in votes.get("add", [])])
 
         text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
         self._agree_on_plan(states, lines)
@@ -111,13 +110,11 @@ class Session:
         changes_keys = request.playbook in (*INSTALLING, "remove")
         if changes_keys:
             states = self._describe_and_check(boards, offers_access=False)
-            if not request.is_forced:
-                chosen = [one for one in states if named in ("", one.board.name)]
-                access.check_boards(states, joining=chosen if request.playbook == "add" else [])
-            if request.playbook in INSTALLING and (steps := plan.release_steps(states)):
-                print("\n".join(steps))
-                if plan.is_downgrade(states):
-                    self._confirm_downgrade()
+            staying = [one for one in listed if one.name != leaving]
+            chosen = [one for one in boards if named in ("", one.name)]
+            self._check_boards(staying, states, joining=chosen if request.playbook == "add" else [])
+            if request.playbook in INSTALLING:
+                self._announce_releases(states)
         limit = _limit(named, listed) if request.playbook in ("stop", "start") else []
         shows_all = bool(request.options) or request.playbook == "demo"
         failure = None
@@ -168,8 +165,7 @@ class Session:
     def _rebuild_inventory(self, states: Sequence[State]) -> None:
         print("The boards have raftpi already. Rebuilding the inventory from their files.")
         hosts, tokens_text = rebuild.hosts(states), rebuild.tokens_text(states)
-        installed = current(states)
-        source = max(installed, key=lambda one: one.has_tokens)
+        source = max(current(states), key=lambda one: one.has_tokens)
         tokens = credentials.free_tokens_path(tokens_text)
         if tokens_text:
             replace_file(tokens, tokens_text.encode(), mode=0o600)
@@ -177,7 +173,7 @@ class Session:
         credentials.save(paths.DRAFT, text.encode())
 
         names = {variables["raftpi_id"]: name for name, variables in hosts.items()}
-        boards = [replace(one.board, name=names[one.id]) for one in installed]
+        boards = [replace(one.board, name=names[one.id]) for one in states if one.id]
         self._ansible.inventories = [paths.DRAFT]
         if unknown := rebuild.unknown_members(states):
             raise _stop_at_draft(NOT_COMPARED.format(", ".join(unknown)))
@@ -212,6 +208,21 @@ class Session:
             states = describe() if self._advice else states
         access.remember(access.wanted(states))
         return states
+
+    def _check_boards(
+        self, listed: Sequence[Board], states: Sequence[State], *, joining: Sequence[Board]
+    ) -> None:
+        if not self._request.is_forced:
+            access.check_boards([one for one in listed if one not in joining], states)
+
+    def _announce_releases(self, states: Sequence[State]) -> None:
+        is_downgrade = plan.is_downgrade(states)
+        # With options, the steps may not apply to all boards.
+        if is_downgrade or not self._request.options:
+            for step in plan.release_steps(states):
+                print(step)
+        if is_downgrade:
+            self._confirm_downgrade()
 
     def _agree_on_plan(self, states: Sequence[State], new_lines: Sequence[str]) -> None:
         request = self._request

@@ -85,6 +85,11 @@ class State:
         """The public keys of all nodes that it trusts."""
         return {node["public"] for node in (self.survey["trusted"] or {}).get("node", [])}
 
+    @property
+    def trusted_ids(self) -> set[int]:
+        """The ids of all nodes that it trusts."""
+        return {node["id"] for node in (self.survey["trusted"] or {}).get("node", [])}
+
     def is_member(self, member: Table) -> bool:
         """Return whether a [[member]] means this board, which may have a new SD card."""
         if self.id:

@@ -31,11 +31,11 @@ def run(monkeypatch, capsys):
     monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
     monkeypatch.setattr(credentials, "public_key", lambda: LAPTOP["public"])
 
-    def run(states, words="", answer=None):
+    def run(states, words="", answer=None, off=()):
         played = []
         monkeypatch.setattr("sys.stdin.isatty", lambda: answer is not None)
         monkeypatch.setattr("builtins.input", lambda _: answer)
-        monkeypatch.setattr(Ansible, "probe", lambda _: [one.board for one in states])
+        monkeypatch.setattr(Ansible, "probe", lambda _: [*(one.board for one in states), *off])
         monkeypatch.setattr(
             Ansible, "describe", lambda _, boards, **__: [s for s in states if s.board in boards]
         )
@@ -102,7 +102,7 @@ def test_a_removed_board_does_not_get_its_access_back(run, home, words, texts):
     states = [*three(texts=texts), state(4, texts={"status": ""})]
     code, played, printed = run(states, words)
     assert (code, played) == (1, [])
-    assert "lists pi4, which was removed" in printed
+    assert "removed from the cluster: pi4." in printed
     assert run(states, f"{words} FORCE=1")[0] == 0
 
 
@@ -115,14 +115,33 @@ def test_a_removed_board_can_be_added_again(run, home):
     assert run(states, "PLAYBOOK=remove raftpi_board=4")[1] == ["remove"]
 
 
-def test_a_board_that_one_other_does_not_know_yet_was_not_removed(run):
-    behind = state(1, settings=state(1).config | {"member": state(1).members[:2]})
-    assert run([behind, state(2), state(3)])[:2] == (0, ["site"])
+def test_a_board_that_has_missed_a_removal_does_not_spread_the_old_keys(run, home):
+    (home / "site.yml").touch()
+    nodes = [{"id": number, "public": f"node{number}"} for number in (1, 2, 3, 4)]
+    missed = state(3, trusted={"node": nodes, "client": [LAPTOP]})
+    off = [replace(state(4).board, login_error="No route to host", facts={})]
+    code, played, printed = run([state(1), state(2), missed], "PLAYBOOK=site", off=off)
+    assert (code, played) == (1, [])
+    assert "removed from the cluster: pi4." in printed
+    assert run(three(), "PLAYBOOK=site", off=off)[:2] == (0, ["site"])
+
+
+def test_a_member_that_the_others_do_not_know_yet_was_not_removed(run):
+    old = {
+        "settings": {"member": state(1).members[:2]},
+        "trusted": {"node": [{"id": 1}, {"id": 2}], "client": [LAPTOP]},
+    }
+    behind = [
+        state(n, trusted=old["trusted"], settings=state(n).config | old["settings"]) for n in (1, 2)
+    ]
+    assert run([*behind, state(3)])[:2] == (0, ["site"])
 
 
 def test_each_playbook_that_installs_a_release_prints_both_versions(run, home):
     (home / "rotate-keys.yml").touch()
-    assert "from 0.3.0 to 0.4.0" in run(three(current="0.3.0-b"), "PLAYBOOK=rotate-keys")[2]
+    old = three(current="0.3.0-b")
+    assert "from 0.3.0 to 0.4.0" in run(old, "PLAYBOOK=rotate-keys")[2]
+    assert "pi2" not in run(old, "PLAYBOOK=rotate-keys ARGS=--limit=pi1")[2]
 
 
 def test_only_an_older_version_needs_an_answer(run):
