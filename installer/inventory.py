@@ -5,6 +5,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import yaml  # type: ignore[import-untyped]
+
 from installer import paths, yaml_text
 from installer.board import Board
 from installer.state import Table
@@ -52,6 +54,21 @@ def exists() -> bool:
 
 def read() -> str:
     return paths.INVENTORY.read_bytes().decode(errors="surrogateescape")
+
+
+def check_syntax() -> None:
+    """Raise UsageError if it is no valid YAML. Ansible would add the errors of other formats."""
+    # Ansible prefers this parser too. It accepts more than the other one.
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    try:
+        yaml.compose(paths.INVENTORY.read_bytes(), loader)
+    except (OSError, yaml.reader.ReaderError):
+        return  # there may be none yet; Ansible reports all else
+    except yaml.MarkedYAMLError as error:
+        raise UsageError(
+            f"{paths.INVENTORY} is no valid YAML in or before line {error.problem_mark.line + 1}: "
+            f"{error.problem}.\nIndent with spaces, and write a space after each colon."
+        ) from None
 
 
 def write(content: str) -> None:

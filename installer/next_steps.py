@@ -6,11 +6,15 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from installer import credentials, plan
+from installer import access, credentials, plan
 from installer.state import State, current
 
 COMMAND = Path(sys.executable).with_name("raftpi")
 NO_ACCESS = "The inventory lists no key of this computer. To add one: make boards YES=1"
+KEY_REMOVED = """\
+The cluster no longer accepts the key of this computer. To get a new one:
+        mv ~/.config/raftpi/client.key ~/.config/raftpi/removed.key
+        make boards YES=1"""
 COMMANDS = """\
 Next, type:
     raftpi status                   # in any directory
@@ -43,6 +47,14 @@ def use_cluster(states: Sequence[State]) -> bool:
     )
 
 
+def after_playbook(states: Sequence[State]) -> None:
+    """Let this computer use the cluster, and say so if it could not before."""
+    is_first = not credentials.key_path().with_name("trusted.toml").exists()
+    if use_cluster(states) and is_first:
+        parts = ["This computer can now use the cluster. Try: raftpi status", _path_advice()]
+        print("\n" + "\n".join(filter(None, parts)))
+
+
 def report(states: Sequence[State], advice: str) -> str:
     """Let this computer use the cluster, and return the last lines of `make boards`."""
     source, has_access = (current(states) or states)[0], use_cluster(states)
@@ -51,15 +63,12 @@ def report(states: Sequence[State], advice: str) -> str:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
         if has_access and credentials.token_path().exists():
             parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"
-    if path_line := link_command():
-        parts.append(
-            "So that your shell finds raftpi, type this line, and add it to ~/.bashrc or "
-            f"~/.zshrc:\n    {path_line}"
-        )
+    parts.append(_path_advice())
     left = plan.left_to_do(states)
     is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
     if not has_access and not source.wanted.is_insecure:
-        left.append(NO_ACCESS)
+        is_removed = credentials.public_key() in access.removed_identities(states)
+        left.append(KEY_REMOVED if is_removed else NO_ACCESS)
     elif is_healthy and not left:
         parts.append(COMMANDS)
     # This computer may be unable to reach a cluster that works.
@@ -70,3 +79,11 @@ def report(states: Sequence[State], advice: str) -> str:
     if left:
         parts.append("\n    ".join(["Left to do:", *left]))
     return "\n\n".join(filter(None, parts))
+
+
+def _path_advice() -> str:
+    line = link_command()
+    return line and (
+        "So that your shell finds raftpi, type this line, and add it to ~/.bashrc or "
+        f"~/.zshrc:\n    {line}"
+    )

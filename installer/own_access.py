@@ -1,8 +1,8 @@
 """Give this computer a client key and a token for a cluster that exists already."""
 
 import hashlib
-import itertools
 import os
+import re
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -20,7 +20,7 @@ Describe = Callable[[], Sequence[State]]
 REMOVE_LOST = """\
 This computer is {name}. If another one is lost, delete its SSH key in ~/.ssh/authorized_keys on
 each board, and its line under raftpi_clients in ansible/inventory.yml. Then run, with its name:
-{remove_token}    make boards"""
+{remove_token}    make boards     # while a board is off: make boards-site"""
 
 
 def fetch_tokens(states: Sequence[State]) -> bool:
@@ -50,7 +50,7 @@ def offer(
     listed = {role.identity(one): one for one in access.wanted(states)}
     key, files = credentials.public_key(), _token_files(states)
     if key in access.removed_identities(states) - listed.keys():
-        return f"The key {credentials.key_path()} was removed. To get a new one, move it away."
+        return ""
     needs_key = key not in listed and bool(access.with_keys(states))
     needs_token = len(files) == 1 and _token_hash() not in listed and (needs_key or offers_token)
     name = _unused_name(states)
@@ -62,9 +62,9 @@ def offer(
     if needs_key:
         _add_key(name, states, describe)
     print(f"Added {parts} for this computer, as {name}. The boards do not know it yet.")
-    remove_token = "".join(
-        f"    raftpi web-token NAME --remove --file {os.path.relpath(path)}\n" for path in files
-    )
+    # The shell may not find the command yet.
+    remove = f"{os.path.relpath(next_steps.COMMAND)} web-token NAME --remove --file"
+    remove_token = "".join(f"    {remove} {os.path.relpath(path)}\n" for path in files)
     return REMOVE_LOST.format(name=name, remove_token=remove_token)
 
 
@@ -92,8 +92,11 @@ def _token_hash() -> str:
 
 
 def _unused_name(states: Sequence[State]) -> str:
+    """Return the next of laptop, laptop-2 and so on. A gap may be the name of a lost one."""
     present = [one for state in states for one in (*state.members, *state.clients, *state.tokens)]
-    taken = {one.get("name") for one in [*present, *access.wanted(states)]}
-    numbered = (f"{credentials.CLIENT_NAME}-{number}" for number in itertools.count(2))
-    names = itertools.chain([credentials.CLIENT_NAME], numbered)
-    return next(name for name in names if name not in taken)
+    pattern = rf"{credentials.CLIENT_NAME}(?:-(\d+))?"
+    taken = [re.fullmatch(pattern, str(one.get("name"))) for one in present + access.wanted(states)]
+    numbers = [int(match[1] or 1) for match in taken if match]
+    if not numbers and not access.removed_identities(states):
+        return credentials.CLIENT_NAME
+    return f"{credentials.CLIENT_NAME}-{max(numbers, default=1) + 1}"

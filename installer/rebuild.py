@@ -83,7 +83,7 @@ def host(member: Table, own: State | None, other: State) -> tuple[str, Table]:
 
 def changed_settings(diffs: Sequence[Table]) -> list[str]:
     """Return the lines that show those diffs of Ansible which no new release explains."""
-    found: list[str] = []
+    found: dict[str, list[str]] = {}
     for diff in diffs:
         before, after = diff.get("before", ""), diff.get("after", "")
         path = diff.get("before_header", "").removesuffix(" (content)")
@@ -94,14 +94,16 @@ def changed_settings(diffs: Sequence[Table]) -> list[str]:
         old, new = _settings_lines(before), _settings_lines(after)
         is_changed = OWN_FILES.fullmatch(path) and old != new
         if is_changed or (DROP_INS.fullmatch(path) and _has_other_values(old, new)):
-            found.append(f"{diff['host']}: {path}")
             shown = list(difflib.unified_diff(old, new, n=1, lineterm=""))[2:]
-            found += [f"    {line if line.isprintable() else ascii(line)}" for line in shown]
-    return found
+            found[f"{diff['host']}: {path}"] = [
+                f"    {line if line.isprintable() else ascii(line)}" for line in shown
+            ]
+    return [line for name in sorted(found) for line in (name, *found[name])]
 
 
 def _settings_lines(text: str) -> list[str]:
-    return [line for line in text.splitlines() if line.strip() and not line.startswith("#")]
+    lines = text.removeprefix("\ufeff").splitlines()
+    return [line for line in lines if line.strip() and not line.startswith("#")]
 
 
 def _has_other_values(old: Sequence[str], new: Sequence[str]) -> bool:

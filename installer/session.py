@@ -32,7 +32,8 @@ INSTALLING = ("site", "upgrade", "add", "replace", "readdress", "rotate-keys")
 IF_LOST = """\
 If a board is lost for good, write its SD card again. Or run this, and delete it in the inventory:
     make boards-remove raftpi_board=NAME
-To apply the inventory to the other boards meanwhile: make boards-site"""
+To apply the inventory to the other boards meanwhile, run this. It reports that one as failed:
+    make boards-site"""
 IF_LOST_WITHOUT_INVENTORY = "To get the inventory back, it is enough to name the boards that run."
 FILES_WOULD_CHANGE = "With the inventory that could be rebuilt, these files would change:"
 NOT_COMPARED = """\
@@ -125,7 +126,7 @@ class Session:
             failure = error
         if changes_keys and "--check" not in request.options:
             boards = [b for b in self._ansible.probe() if b.is_usable and b.name != leaving]
-            next_steps.use_cluster(self._describe_result(boards))
+            next_steps.after_playbook(self._describe_result(boards))
         if failure:
             raise failure
 
@@ -138,6 +139,7 @@ class Session:
 
     def _log_in(self, inventories: Sequence[Path]) -> list[Board]:
         if not self._ansible.inventories:
+            inventory.check_syntax()
             print("Looking at the boards.", flush=True)
         self._ansible.inventories = inventories
         return login.log_in(self._ansible, self._stack)

@@ -251,12 +251,40 @@ def test_a_board_whose_sudo_fails_can_be_removed(run, home):
     assert run([*three()[:2], failing], "PLAYBOOK=remove raftpi_board=3")[:2] == (0, ["remove"])
 
 
-def test_a_removed_computer_does_not_get_its_key_back():
-    states = three(record={"removed": [credentials.new_client()["public"]]})
-    assert "was removed" in own_access.offer(
-        states, Request(says_yes=True), list, offers_token=True
-    )
-    assert not paths.INVENTORY.exists()
+def test_a_removed_computer_does_not_get_its_key_back(run):
+    states = three(clients=[OTHER], wanted={"clients": [OTHER]}, record={"removed": ["first"]})
+    printed = run(states, "YES=1")[2]
+    assert paths.INVENTORY.read_text() == INVENTORY
+    assert "mv ~/.config/raftpi/client.key" in printed.partition("Left to do")[2]
+
+
+@pytest.mark.parametrize(
+    ("clients", "removed", "expected"),
+    [([], [], "laptop"), ([], ["first"], "laptop-2"), ([OTHER], ["first"], "laptop-3")],
+)
+def test_a_new_computer_does_not_get_the_name_of_a_lost_one(clients, removed, expected):
+    paths.INVENTORY.write_text(INVENTORY)
+    states = three(clients=clients, wanted={"clients": clients}, record={"removed": removed})
+    after = three(wanted={"clients": [*clients, credentials.new_client(expected)]})
+    advice = own_access.offer(states, Request(says_yes=True), lambda: after, offers_token=False)
+    assert f"This computer is {expected}." in advice
+
+
+def test_a_single_playbook_gives_a_new_computer_the_command(run, home):
+    (home / "site.yml").touch()
+    credentials.new_client()
+    states = three(texts={"trusted.toml": 'public = "first"'})
+    assert "can now use the cluster" in run(states, "PLAYBOOK=site")[2]
+    assert (home / ".local/bin/raftpi").is_symlink()
+    assert "can now use the cluster" not in run(states, "PLAYBOOK=site")[2]
+
+
+@pytest.mark.parametrize("line", ["\tvars: {}", "  pi1:\n    raftpi_id:2\n    a: b"])
+def test_a_mistake_in_the_yaml_is_named_with_its_line(run, line):
+    paths.INVENTORY.write_text(f"---\nraftpi:\n{line}\n")
+    code, played, printed = run(three())
+    assert (code, played) == (1, [])
+    assert f"no valid YAML in or before line {3 + line.count(chr(10))}" in printed
 
 
 def test_a_new_host_gets_a_free_id_and_a_member_its_own():
@@ -312,6 +340,7 @@ def test_boards_that_differ_give_no_inventory(change):
     [
         ("/etc/raftpi/raftpi.toml", "a = 1\nb = 2", "a = 1", True),
         ("/etc/raftpi/raftpi.toml", "# old\na = 1", "# new\na = 1", False),
+        ("/etc/raftpi/web-tokens.toml", "# who\na = 1", "\ufeff# who\r\na = 1\r\n", False),
         ("/etc/systemd/system/raftpi.service", "A=1", "A=2", False),
         ("/etc/NetworkManager/conf.d/raftpi.conf", "a=1", "a=1\nb=2", False),
         ("/etc/NetworkManager/conf.d/raftpi.conf", "", "a=1", True),
