@@ -20,9 +20,10 @@ OTHER_WAYS = """\
 Or move the inventory away, and get that of the boards with: make boards BOARDS='{}'
 If this inventory is right, add FORCE=1. No board was changed."""
 REMOVED_BOARDS = """\
-{} lists boards that were removed from the cluster: {}.
-This run would trust their keys again, so no board was changed. Delete them in the inventory.
-Or add them to the cluster again: make boards-add"""
+{} lists boards that are no members of the cluster: {}.
+This run would let the members trust their keys, so no board was changed.
+If they were removed, delete them in the inventory. If you have changed a raftpi_id, set it back.
+To add them to the cluster, switch them on and run: make boards-add"""
 
 
 def check(states: Sequence[State]) -> None:
@@ -100,12 +101,12 @@ def label(entry: Table) -> str:
 
 
 def _member_ids(states: Sequence[State]) -> set[int]:
-    """Return those that the leader lists, or without one, that half of the boards list."""
+    """Return those that the leader lists, or without one, that most boards list."""
     if members := cluster_of(states)["members"]:
         return {member["id"] for member in members}
     installed = [state for state in states if state.id]
     counts = Counter(member["id"] for state in installed for member in state.members)
-    return {number for number, count in counts.items() if 2 * count >= len(installed)}
+    return {number for number, count in counts.items() if 2 * count > len(installed)}
 
 
 def _replaced(states: Sequence[State]) -> list[Table]:

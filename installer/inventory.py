@@ -61,7 +61,9 @@ def check_syntax() -> None:
     # Ansible prefers this parser too. It accepts more than the other one.
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
-        yaml.compose(paths.INVENTORY.read_bytes(), loader)
+        content = paths.INVENTORY.read_bytes()
+        if not content.startswith(b"#!"):  # an inventory script
+            yaml.compose(content, loader)
     except (OSError, yaml.reader.ReaderError):
         return  # there may be none yet; Ansible reports all else
     except yaml.MarkedYAMLError as error:

@@ -20,7 +20,8 @@ Describe = Callable[[], Sequence[State]]
 REMOVE_LOST = """\
 This computer is {name}. If another one is lost, delete its SSH key in ~/.ssh/authorized_keys on
 each board, and its line under raftpi_clients in ansible/inventory.yml. Then run, with its name:
-{remove_token}    make boards     # while a board is off: make boards-site"""
+{remove_token}    make boards
+While a board is off, run `make boards-site` instead, and `make boards` when it is back."""
 
 
 def fetch_tokens(states: Sequence[State]) -> bool:
@@ -92,7 +93,7 @@ def _token_hash() -> str:
 
 
 def _unused_name(states: Sequence[State]) -> str:
-    """Return the next of laptop, laptop-2 and so on. A gap may be the name of a lost one."""
+    """Return the next of laptop, laptop-2 and so on. It fills no gap, which a lost one has left."""
     present = [one for state in states for one in (*state.members, *state.clients, *state.tokens)]
     pattern = rf"{credentials.CLIENT_NAME}(?:-(\d+))?"
     taken = [re.fullmatch(pattern, str(one.get("name"))) for one in present + access.wanted(states)]

@@ -102,8 +102,14 @@ def test_a_removed_board_does_not_get_its_access_back(run, home, words, texts):
     states = [*three(texts=texts), state(4, texts={"status": ""})]
     code, played, printed = run(states, words)
     assert (code, played) == (1, [])
-    assert "removed from the cluster: pi4." in printed
+    assert "no members of the cluster: pi4." in printed
     assert run(states, f"{words} FORCE=1")[0] == 0
+
+
+def test_a_removed_board_is_no_witness_of_its_own_membership(run):
+    stale = {"node": {"id": 4}, "member": [*state(1).members, {"id": 4}]}
+    states = [state(1, texts={"status": ""}), state(4, texts={"status": ""}, settings=stale)]
+    assert "no members of the cluster: pi4." in run(states)[2]
 
 
 def test_a_removed_board_can_be_added_again(run, home):
@@ -122,7 +128,7 @@ def test_a_board_that_has_missed_a_removal_does_not_spread_the_old_keys(run, hom
     off = [replace(state(4).board, login_error="No route to host", facts={})]
     code, played, printed = run([state(1), state(2), missed], "PLAYBOOK=site", off=off)
     assert (code, played) == (1, [])
-    assert "removed from the cluster: pi4." in printed
+    assert "no members of the cluster: pi4." in printed
     assert run(three(), "PLAYBOOK=site", off=off)[:2] == (0, ["site"])
 
 
