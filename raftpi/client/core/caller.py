@@ -1,9 +1,9 @@
 """`Caller`: one call at a time, from the first request to the result, without waiting.
 
 `Client` and `AsyncClient` make the same calls. Each call is a generator that says until when to
-wait, and is sent what has happened. `Client` waits in the calling thread (`connection.py`), and
-`AsyncClient` in a coroutine (`async_caller.py`). A call gets the time and random numbers from its
-caller, so the simulator can make the same calls.
+wait, and is sent what has happened. `Client` waits in the calling thread (`cluster_connection.py`),
+and `AsyncClient` in a coroutine (`async_caller.py`). A call gets the time and random numbers from
+its caller, so the simulator can make the same calls.
 """
 
 from abc import ABC, abstractmethod

@@ -11,7 +11,7 @@ from contextvars import copy_context
 from typing import Any, Generic
 
 from raftpi.client.core.caller import Caller, CallEvent, Steps, T, request_id_of
-from raftpi.client.io.connection import MAX_WAIT_US, ClusterConnection
+from raftpi.client.io.cluster_connection import MAX_WAIT_US, ClusterConnection
 from raftpi.client.io.request_ids import RequestIds
 
 

@@ -26,7 +26,7 @@ from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_positio
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event
 from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
-from raftpi.client.io.connection import ClusterConnection
+from raftpi.client.io.cluster_connection import ClusterConnection
 from raftpi.client.io.green_threads import can_start_thread, check_threads_can_wait, is_in_hub
 from raftpi.client.io.multiplexer import Multiplexer, SharedCall
 from raftpi.client.io.shared_context import keep_untouched, shared_context

@@ -1,0 +1,129 @@
+"""The caller of a `Client`, which waits in the thread that makes the call."""
+
+import os
+import sys
+import threading
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from itertools import count
+
+import zmq
+
+from raftpi.client.core.caller import Caller, Steps, T, call_event, is_for_call
+from raftpi.client.core.known_nodes import LatestCluster
+from raftpi.client.io.connection import NodeConnections, open_problem
+from raftpi.client.io.green_threads import CooperativePoller
+from raftpi.errors import Unavailable
+from raftpi.system import clock
+from raftpi.transport.keys import ClientKey
+from raftpi.transport.sockets import (
+    Context,
+)
+
+# A call looks at the clock at least this often: poll(2) does not count the time in which the
+# machine is suspended, and `raftpi.system.clock` does.
+MAX_WAIT_US = 1_000_000
+
+
+class ClusterConnection(Caller):
+    """A caller of `Client`: it has its own connections, which stay open between calls."""
+
+    def __init__(
+        self,
+        context: Context,
+        endpoints: Sequence[str],
+        is_closing: Callable[[], bool],
+        key: ClientKey | None = None,
+        latest: LatestCluster | None = None,
+    ) -> None:
+        """`endpoints`, `is_closing` and `latest`: see `Caller`. Raises Unavailable."""
+        super().__init__(endpoints, is_closing, latest)
+        try:
+            self._wakeup = _Wakeup()
+        except OSError as error:
+            raise Unavailable(open_problem(error) or str(error), missing="connection") from error
+        self.idle_since_us = 0
+        poller = CooperativePoller()
+        poller.register(self._wakeup.fd, zmq.POLLIN)
+        self._connections = NodeConnections(context, key, poller)
+        self._ids = count(1)
+
+    def wake(self) -> None:
+        """Let the call that is under way continue at once. Any thread may do this."""
+        self._wakeup.set()
+
+    def now_us(self) -> int:
+        return clock.now_us()
+
+    def next_id(self) -> int:
+        return next(self._ids)
+
+    def send_frame(self, endpoint: str, request_id: int, frame: bytes, now_us: int) -> bool:
+        return self._connections.send(endpoint, request_id, frame, now_us)
+
+    def limit_us(self, endpoint: str, due_us: int) -> int:
+        return self._connections.limit_us(endpoint, due_us, clock.now_us())
+
+    def cancel(self, request_ids: Collection[int]) -> None:
+        """Discard those of these requests that were not sent yet."""
+        self._connections.cancel(request_ids)
+
+    def run(self, steps: Steps[T]) -> T:
+        """Make a call, and wait in this thread until it has ended."""
+        for endpoint in self._connections.refresh(clock.now_us()):
+            self.streams.lose(endpoint)
+        try:
+            until_us = next(steps)
+            while True:
+                now_us = clock.now_us()
+                wait_us = max(0, min(until_us - now_us, MAX_WAIT_US))
+                events = self._connections.poll(-(-wait_us // 1000), now_us)
+                self._wakeup.clear()
+                unpacked = map(call_event, events)
+                until_us = steps.send([one for one in unpacked if is_for_call(one, self.streams)])
+        except StopIteration as end:
+            self.end_streams()
+            result: T = end.value
+            return result
+        finally:
+            steps.close()  # if an exception such as KeyboardInterrupt has interrupted the call
+            self._connections.cancel()
+
+    def close(self) -> None:
+        self._connections.close()
+        self._wakeup.close()
+
+
+class _Wakeup:
+    """Ends the waiting of a thread, whose poller watches `fd`."""
+
+    def __init__(self) -> None:
+        # Reentrant, because a signal handler may call `set` in the middle of another method.
+        self._lock = threading.RLock()
+        self._is_set = False
+        self._is_closed = False
+        self.fd, self._signal_fd = os.pipe()
+        os.set_blocking(self.fd, False)
+
+    def set(self) -> None:
+        """Make `fd` readable, unless it is closed."""
+        if sys.is_finalizing():  # the thread has stopped, perhaps with the lock
+            return
+        with self._lock:
+            if not self._is_set and not self._is_closed:
+                self._is_set = True
+                os.write(self._signal_fd, b"\0")
+
+    def clear(self) -> None:
+        if self._is_set:
+            with self._lock:
+                with suppress(BlockingIOError):  # KeyboardInterrupt has interrupted `set`
+                    os.read(self.fd, 64)
+                self._is_set = False
+
+    def close(self) -> None:
+        with self._lock:
+            if not self._is_closed:
+                self._is_closed = True
+                os.close(self.fd)
+                os.close(self._signal_fd)
