@@ -28,7 +28,7 @@ from raftpi.node.interfaces import (
     TransferStarted,
 )
 from raftpi.node.members import JoiningNodes, MemberChange, PeerLiveness, ReplicaLocations
-from raftpi.node.overload import REJECTION_COST, ReadQueue, WriteWindow
+from raftpi.node.overload import REJECTION_COST, ReadQueue, WriteWindow, is_list
 from raftpi.node.silence import why_writes_would_stop
 from raftpi.node.state_machine import GROWTH_OVERHEAD_BYTES, RequestMachine
 from raftpi.raft import roles
@@ -259,7 +259,8 @@ class ClientRequests:
         self._lag = lag
         self._limits = limits
         self._budget = budget
-        self.due_reads = ReadQueue(budget, self.reject_as_overloaded)
+        self.gets = ReadQueue(budget, "answer gets", self.reject_as_overloaded)
+        self.lists = ReadQueue(budget, "answer lists", self.reject_as_overloaded)
         self._window = WriteWindow()
         self._growth = PendingGrowth()
         self._refused = RefusedCommands()
@@ -518,9 +519,11 @@ class ClientRequests:
 
         due = self.waiting.reads_due_at(applied_index)
         for index, (request, query) in self._budget.take("queue reads", due, 1):
-            self.due_reads.add(request, query, index, now_us)
-        for answer in self.due_reads.answers(execute, now_us):
-            self._outcomes.append(answer)
+            (self.lists if is_list(query) else self.gets).add(request, query, index, now_us)
+        for queue in (self.gets, self.lists):
+            if queue.count:
+                for answer in queue.answers(execute, now_us):
+                    self._outcomes.append(answer)
 
     def _reads_lost(self, read_id: int) -> None:
         self.give_up([request for request, _ in self.waiting.take_lost_reads(read_id)])
@@ -756,8 +759,9 @@ class ClientRequests:
         return [one for place, one in enumerate(requests) if place not in refusals]
 
     def _waiting_count(self) -> int:
-        queued_count = len(self._proposals) + len(self._queries) + self.due_reads.count
-        return self.waiting.count() + self._held_count() + queued_count
+        queued_count = len(self._proposals) + len(self._queries)
+        due_count = self.gets.count + self.lists.count
+        return self.waiting.count() + self._held_count() + queued_count + due_count
 
     def _held_count(self) -> int:
         return self.held.count() + len(self._deferred)

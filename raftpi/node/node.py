@@ -425,6 +425,12 @@ class Node:
         """
         return not leadership_transfer.is_under_way(self.raft.state)
 
+    def last_jobs(self, now_us: int) -> tuple[StoreAges, ...]:
+        """Return the jobs of a clean stop. Run them only after all batches are written."""
+        if self.raft.state.durability.issued_index < self.applied_index:
+            return ()  # a start ignores ages that are ahead of the log, so the old file is better
+        return self._ages.take_job(now_us)
+
     # --- output -----------------------------------------------------------------------------
 
     def advance(self, now_us: int) -> NodeOutput:
@@ -499,8 +505,8 @@ class Node:
                 self.watches.confirm_reads(output)
                 self._take_chunks(output, now_us)
             self._unprocessed.clear()
-        waiting = self._requests.waiting
-        if waiting.confirmed_reads or waiting.due_reads or self._requests.due_reads.count:
+        waiting, gets, lists = self._requests.waiting, self._requests.gets, self._requests.lists
+        if waiting.confirmed_reads or waiting.due_reads or gets.count or lists.count:
             self._requests.answer_reads(self.machine, self.applied_index, now_us)
         if self._requests.held.confirmed_reads or self._requests.held.due_reads:
             self._requests.decide_held(self.machine, self.applied_index)

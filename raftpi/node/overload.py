@@ -5,13 +5,15 @@ long queue would then be full of work that nobody waits for. So a request that h
 `WAIT_LIMIT_US` is rejected as "overloaded", which costs little, and its client tries again. The
 limit is a time, and therefore suits slow and fast boards.
 
-Renewals of leases and requests for the status wait in neither queue.
+Gets and lists have a queue each, and the `Budget` lets them take turns, so neither kind starves the
+other. Renewals of leases and requests for the status wait in no queue.
 """
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator
 
-from raftpi.node.budget import MESSAGE_COST, Budget
+from raftpi.command import List, pack_query
+from raftpi.node.budget import MESSAGE_COST, Budget, Work
 from raftpi.node.interfaces import QueryAnswered
 
 WAIT_LIMIT_US = 750_000
@@ -26,6 +28,16 @@ PERIOD_US = 500_000
 # Rejects a request as overloaded, at this time.
 Reject = Callable[[object, int], None]
 
+# A query that never finds a key. It replaces a get, see `rights_guard.py`.
+EMPTY_QUERY = pack_query(List(prefix=b"?", after=b"@", limit=1))
+# The number of fields and the code.
+_LIST_START = EMPTY_QUERY[:2]
+
+
+def is_list(query: bytes) -> bool:
+    """Return whether a client has asked for a list."""
+    return query.startswith(_LIST_START) and query != EMPTY_QUERY
+
 
 class ReadQueue:
     """Queries whose read index is applied. Equal ones, such as repeats, are executed only once.
@@ -33,9 +45,10 @@ class ReadQueue:
     That happens after the last of them has become due, so each sees all up to its own read index.
     """
 
-    def __init__(self, budget: Budget, reject: Reject) -> None:
+    def __init__(self, budget: Budget, work: Work, reject: Reject) -> None:
         self.count = 0
         self._budget = budget
+        self._work = work
         self._reject = reject
         # By query: the requests, each with its read index and the time when it became due.
         self._waiting: OrderedDict[bytes, deque[tuple[object, int, int]]] = OrderedDict()
@@ -49,7 +62,7 @@ class ReadQueue:
 
     def answers(self, execute: Callable[[bytes], bytes], now_us: int) -> Iterator[QueryAnswered]:
         """Yield the oldest answers, as many as the budget allows."""
-        while self.count and self._budget.allows("answer reads"):
+        while self.count and self._budget.allows(self._work):
             if not self._current:
                 query, self._current = self._waiting.popitem(last=False)
                 *_, last_due_us = self._current[-1]

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from raftpi.command import Get, List, pack_query, unpack_command, unpack_query
+from raftpi.command import Get, unpack_command, unpack_query
 from raftpi.coordination import (
     LEASE_QUERY_START,
     ClientCommand,
@@ -35,12 +35,12 @@ from raftpi.node.interfaces import (
     RequestRejected,
 )
 from raftpi.node.node import Node
+from raftpi.node.overload import EMPTY_QUERY
 from raftpi.rights import Rights, lease_of
 
 # Clients of every release read this key to learn the current revision, for example when a watch
 # begins. Without the right to read it, they get the answer to a query that never finds a key.
 _REVISION_QUERY = Get(key=b"?")
-_EMPTY_QUERY = pack_query(List(prefix=b"?", after=b"@", limit=1))
 
 # A request, its packed command or query, and the rights of its key.
 Guarded = tuple[object, bytes, Rights]
@@ -208,6 +208,6 @@ def _checked_query(query: bytes, rights: Rights) -> bytes:
     is_about_lease = query.startswith(LEASE_QUERY_START)
     parsed = unpack_lease_query(query) if is_about_lease else unpack_query(query)
     if parsed == _REVISION_QUERY and not rights.may_read(b"?") and not rights.is_empty:
-        return _EMPTY_QUERY
+        return EMPTY_QUERY
     rights.check(parsed)
     return query

@@ -100,7 +100,7 @@ def test_a_read_that_equals_a_waiting_one_sees_a_write_between_them(cluster, ahe
     work = Work(cluster)
     work.transactions(1)
     leader = cluster.settle()
-    ahead = [List(prefix=b"", after=b"0.%d" % n, limit=1000) for n in range(ahead_count)]
+    ahead = map(large_list, range(ahead_count))
     arrive(leader, [query(0, one) for one in ahead] + [query(1000, Get(key=b"mode"))] * 300)
     arrive(leader, [replace(work.command(Put("mode", "new")), request_id=2000)])
 
@@ -126,6 +126,36 @@ def test_reads_that_have_waited_too_long_are_rejected(cluster, kind):
     replies = cluster.take_replies(12)
     assert [getattr(one, "reason", "") for one in replies] == [""] * 4 + ["overloaded"] * 8
     assert leader.node._requests._waiting_count() == 0
+
+
+def large_list(number):
+    return List(prefix=b"", after=b"0.%d" % number, limit=1000)
+
+
+def single_get(number):
+    return Get(key=b"%d" % number)
+
+
+@pytest.mark.parametrize(
+    ("flood", "count", "single", "role"),
+    [
+        (large_list, 20, single_get(0), CallerRole.LOCAL),
+        (large_list, 20, Get(key=b"?"), Rights(owner="a guest", read=(b"x",), write=())),
+        (single_get, 3000, large_list(0), CallerRole.LOCAL),
+    ],
+    ids=["get", "get of the revision", "list"],
+)
+def test_a_read_is_answered_in_a_flood_of_the_other_kind(cluster, flood, count, single, role):
+    Work(cluster).transactions(1)
+    stalled = Stalled(cluster, count=0)  # so all get their read index at once
+    arrive(stalled.leader, [query(0, flood(number)) for number in range(count)])
+    stalled.send([query(1, single)], role)
+    stalled.wait(100_000)
+    cluster.boards.update(stalled.others)
+    cluster.run_until(lambda: len(cluster.replies) >= count // 2)
+    cluster.now_us += WAIT_LIMIT_US
+    last = {one.request_id: one for one in cluster.take_replies(count + 1)}
+    assert (last[0].reason, type(last[1])) == ("overloaded", SuccessReply)
 
 
 def test_later_pages_of_a_state_go_before_first_ones(cluster):
