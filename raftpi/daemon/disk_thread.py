@@ -8,11 +8,12 @@ import os
 import queue
 import signal
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from raftpi.daemon.disk_queue import Completion, DiskQueue, DiskWork
 from raftpi.node.disk_jobs import DiskJobRunner
+from raftpi.node.interfaces import DiskJob
 from raftpi.storage.store import NodeStorage
 
 
@@ -42,7 +43,31 @@ class DiskThread(DiskQueue):
         """
         self._work.put(None)
         self._thread.join(timeout_s)
-        return not self._thread.is_alive()
+        return not self.is_running
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the thread may still use the storage."""
+        return self._thread.is_alive()
+
+    def run_after_close(self, jobs: Sequence[DiskJob], timeout_s: float) -> str:
+        """Write the queued batches, then run these jobs. Return what has prevented that, or ""."""
+
+        def run() -> None:
+            remaining: list[DiskWork] = [self._queued, *jobs]
+            for work in remaining:
+                if work and not self._problem():
+                    self._finish(self.do(work))
+
+        self._thread = threading.Thread(target=run, name="raftpi-writer", daemon=True)
+        self._thread.start()
+        self._thread.join(timeout_s)
+        return "the disk does not respond" if self.is_running else self._problem()
+
+    def _problem(self) -> str:
+        """Return why work has failed whose completion was not taken, or ""."""
+        failed = (one for one in self._done if one.error or one.is_refused)
+        return next((str(one.error or "the disk is full") for one in failed), "")
 
     def _begin(self, work: DiskWork) -> None:
         self._work.put(work)

@@ -5,6 +5,8 @@ import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+import pytest
+
 from raftpi.daemon.disk_queue import SLOWEST_BYTES_PER_S, Completion
 from raftpi.daemon.disk_thread import DiskThread
 from raftpi.errors import NoSpace, StorageFailure
@@ -279,3 +281,16 @@ def test_a_write_to_a_full_disk_drops_the_waiting_batches_and_is_no_failure() ->
     assert (written.number, written.shortage) == (3, None)
     assert log.written == [[1], [3]]
     assert disk_thread.close(WAIT_S)
+
+
+@pytest.mark.parametrize("failure", [None, NoSpace("the disk is full"), StorageFailure("broken")])
+def test_the_last_job_runs_only_after_all_batches_are_written(failure: Exception | None) -> None:
+    log, jobs, last = GatedLog(failure), NotedJobs(), discard(SnapshotOrigin.OWN)
+    disk_thread = DiskThread(log, jobs, lambda: 0)
+    disk_thread.write([batch(1)])
+    disk_thread.write([batch(2)])
+    disk_thread.run([discard(SnapshotOrigin.RECEIVED)])
+    log.gate.release(2)
+    assert disk_thread.close(WAIT_S)
+    assert disk_thread.run_after_close([last], WAIT_S) == str(failure or "")
+    assert (log.written, jobs.done) == (([[1]], []) if failure else ([[1], [2]], [last]))
