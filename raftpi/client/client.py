@@ -621,6 +621,7 @@ class Client:
         `node`: the id or name of a member; None means the follower with the most up-to-date log.
         `timeout_s`: how many seconds the call may take; None means the client's own timeout.
 
+        It waits for a target that only needs time, for example to apply its log after a restart.
         An encrypted cluster requires an admin key. Raises Refused if the leader rejects the
         request, Timeout (leadership may be transferred), Unavailable, and UsageError if there is no
         such member.

@@ -11,6 +11,10 @@ from raftpi.raft.messages import TimeoutNow
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 
+# Refusals after which a client tries again. It compares the words, so never reword them.
+NO_TARGET = "no other healthy voter has answered recently"
+UNFIT_TARGET = "the target still applies its log, or its disk is slow or full"
+
 
 def begin(state: ReplicaState, target: int) -> str:
     """Start a transfer to `target`, or with 0 to the most up-to-date follower.
@@ -22,7 +26,7 @@ def begin(state: ReplicaState, target: int) -> str:
     if target == 0:
         target = best_target(state)
         if target == 0:
-            return "no other healthy voter has answered recently"
+            return NO_TARGET
     if target == state.replica_id:
         return ""
     problem = _why_unfit(state, target)
@@ -64,7 +68,7 @@ def _why_unfit(state: ReplicaState, peer: int) -> str:
     if not health.counts(state, peer):
         return "the target does not vote yet, because its log was damaged"
     if not state.leadership.progress[peer].disk_healthy:
-        return "the target still applies its log, or its disk is slow or full"
+        return UNFIT_TARGET
     return ""
 
 

@@ -24,6 +24,8 @@ from raftpi.client.core.streams import Streams
 from raftpi.errors import ProtocolError, UsageError
 from raftpi.frozen import frozen_dataclass
 from raftpi.transport.client_protocol import (
+    DiscoverReply,
+    DiscoverRequest,
     Reply,
     Request,
     SuccessReply,
@@ -141,6 +143,18 @@ class Caller(ABC):
         """Return `due_us`, or a later time if one of these nodes needs it. Ask again then."""
         return max([due_us, *(self.limit_us(endpoint, due_us) for endpoint in endpoints)])
 
+    def is_checking_address(self) -> bool:
+        """Return whether a connection may end soon, because it leads to a replaced board."""
+        return False
+
+    def follow_members(self, replies: Iterable[tuple[str, Reply | None]] = ()) -> None:
+        """Learn the members from these replies, and ask the nodes of `KnownNodes.take_due`."""
+        for endpoint, reply in replies:
+            if isinstance(reply, DiscoverReply):
+                self.nodes.learn(endpoint, reply)
+        for endpoint in self.nodes.take_due(self.now_us()):
+            self.send(endpoint, DiscoverRequest(request_id=self.next_id()), self.now_us())
+
     def stream_has_news(self) -> None:  # noqa: B027
         """Let the call continue, unless every event on its connections does that anyway."""
 
@@ -159,8 +173,8 @@ class Caller(ABC):
 
     def ask_leader(
         self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
-    ) -> Steps[tuple[SuccessReply, int]]:
-        """Bring a request to the leader. Return the reply and how often the request was sent.
+    ) -> Steps[tuple[SuccessReply, bool]]:
+        """Bring a request to the leader. Return the reply and `has_uncertain_attempt`.
 
         `on_pending` is called with the reason for waiting, each time that it changes. Raises
         Refused, Timeout, Unavailable and UsageError.
@@ -187,7 +201,7 @@ class Caller(ABC):
             if retrying.failure is not None:
                 raise retrying.failure
             if retrying.answer is not None:
-                return retrying.answer, retrying.sent_count
+                return retrying.answer, retrying.has_uncertain_attempt
             if on_pending is not None:
                 reason = retrying.pending_reason(now_us)
                 if reason and reason != last_reason:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from raftpi.client.core.caller import FOREVER_US, Caller, Steps
+from raftpi.client.core.connection_events import REPLACED
 from raftpi.client.core.known_nodes import Address, KnownNodes, no_reply_problem, parse_endpoints
 from raftpi.client.core.retries import (
     MembershipCall,
@@ -19,6 +20,7 @@ from raftpi.client.core.retries import (
     checked,
     refusal_of,
 )
+from raftpi.client.core.turns import WAITING_PERCENT
 from raftpi.command import Delete, Get, Stamp, pack_command
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
@@ -49,6 +51,7 @@ MORE_ANSWERS_US = 500_000
 # because its network may be much slower than that of the first.
 HEARD_US = 1_500_000
 PAUSE_POLL_US = 20_000
+TRANSFER_POLL_US = 100_000
 
 
 def survey(
@@ -61,7 +64,7 @@ def survey(
     until_us = caller.now_us() + timeout_us
     running = _Survey(caller, caller.deadline_us(silence_us), others_us)
     running.ask_all()
-    while limit_us := _limit_us(caller, running.open, running.due_us(), until_us):
+    while limit_us := running.limit_us(until_us):
         for endpoint, reply in (yield from caller.replies(limit_us)):
             running.receive(endpoint, reply)
     return [
@@ -97,7 +100,15 @@ class _Survey:
         self.open: set[str] = set()
         self.statuses: dict[int, NodeStatus] = {}
 
-    def due_us(self) -> int:
+    def limit_us(self, until_us: int) -> int:
+        """Return until when to wait for further replies, or 0 if the survey is over."""
+        caller = self._caller
+        if self.open or not caller.is_checking_address():
+            return _limit_us(caller, self.open, self._due_us(), until_us)
+        until_us = min(until_us, caller.deadline_us(PAUSE_POLL_US))
+        return _limit_us(caller, self._asked, self._due_us(), until_us)
+
+    def _due_us(self) -> int:
         """Return until when the missing answers may take on a cable."""
         if not self.statuses:
             return self._first_due_us
@@ -132,10 +143,16 @@ class _Survey:
             return
         self.open.discard(endpoint)
         if reply is None:
+            if self._caller.reasons.get(endpoint) == REPLACED:
+                self._asked.discard(endpoint)
             self.ask_all()  # the node may have another address now
         status = _status_in(reply) if isinstance(reply, SuccessReply) else None
         if status is not None:
-            self.statuses[status.id] = status
+            # A replaced board may answer too, at the former endpoint.
+            if status.id not in self.statuses or endpoint == self._caller.nodes.endpoint_of(
+                status.id
+            ):
+                self.statuses[status.id] = status
             self._first_answer_us = min(self._first_answer_us, self._caller.now_us())
 
 
@@ -214,10 +231,45 @@ def members(caller: Caller, timeout_us: int) -> Steps[list[Address]]:
 
 
 def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[None]:
-    """Transfer leadership to a node, or to the follower with the most up-to-date log."""
+    """Transfer leadership to a node, or to the follower with the most up-to-date log.
+
+    Wait for a target that only needs time, for example to apply its log after a restart.
+    """
     if node is not None:
         timeout_us = yield from _time_left_after_looking(caller, node, timeout_us)
-    yield from caller.ask_leader(TransferCall(node, caller.nodes), timeout_us)
+    until_us = caller.deadline_us(timeout_us)
+    last_us = caller.deadline_us(timeout_us * WAITING_PERCENT // 100)
+    while True:
+        try:
+            yield from caller.ask_leader(TransferCall(node, caller.nodes), timeout_us)
+            break
+        except Refused as refusal:
+            if not (yield from _wait_for_target(caller, node, str(refusal), last_us)):
+                raise
+        timeout_us = max(0, until_us - caller.now_us())
+
+
+def _wait_for_target(
+    caller: Caller, node: int | str | None, refusal: str, last_us: int
+) -> Steps[bool]:
+    """Pause after a refused transfer. Return False if that cannot help, or it is `last_us`."""
+    # Not above: other calls do not need the algorithm, whose import takes long on a Zero.
+    from raftpi.raft.leadership_transfer import NO_TARGET, UNFIT_TARGET
+
+    if not refusal.endswith((NO_TARGET, UNFIT_TARGET)) or caller.now_us() >= last_us:
+        return False
+    next_us = min(last_us, caller.deadline_us(TRANSFER_POLL_US))
+    statuses = yield from status(caller, last_us - caller.now_us())
+    full = {one.id for one in statuses if one.condition == "disk_full"}
+    if node is None:
+        targets = {one.id for one in statuses if one.role != "leader" and one.standing == "voter"}
+    else:
+        targets = {caller.nodes.resolve(node)}
+    if targets <= full:
+        return False
+    while caller.now_us() < next_us and not caller.is_closing():
+        yield next_us
+    return True
 
 
 def change_members(

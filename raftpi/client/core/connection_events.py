@@ -10,6 +10,9 @@ from typing import Protocol, runtime_checkable
 
 from raftpi.frozen import frozen_dataclass
 
+# A `reason` of `EndpointLost`, after which a new connection is likely to succeed.
+REPLACED = "the board has another address or key now"
+
 
 @frozen_dataclass(kw_only=True)
 class RequestSent:
@@ -77,3 +80,6 @@ class MeasuredConnections(Protocol):
 
     def limit_us(self, endpoint: str, due_us: int) -> int:
         """See `Caller.limit_us`."""
+
+    def is_checking_address(self) -> bool:
+        """See `Caller.is_checking_address`."""

@@ -13,6 +13,8 @@ from raftpi.formats.endpoint import connect_endpoint
 from raftpi.frozen import frozen_dataclass
 from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Reply, SuccessReply
 
+# While a cluster has one member, a client asks it at most this often whether there are more.
+MEMBERS_PERIOD_US = 500_000
 # Why a node is treated as one that does not answer.
 EARLIER_CLUSTER = (
     "it still belongs to the cluster before the recovery; run `sudo raftpi rejoin --force --start` "
@@ -46,6 +48,7 @@ class LatestCluster:
         """Take further nodes from `added`. For it and `loaded`, see added_nodes.py."""
         self.loaded = loaded
         self.reported: Mapping[int, str] = {}
+        self.members_due_us = 0  # see `KnownNodes.take_due`
         self._added = added
         self._number = 0
 
@@ -76,7 +79,6 @@ class KnownNodes:
     A node may be known under two endpoints, such as `localhost` and `127.0.0.1`. The one that
     answered is used. `newcomers` are the endpoints of members that have appeared since the client
     first learned the members, or of all others if it began with the key of only one.
-    `RetryingCall` takes them, and keeps `members_due_us`.
     """
 
     def __init__(self, endpoints: Sequence[str], latest: LatestCluster | None = None) -> None:
@@ -86,20 +88,27 @@ class KnownNodes:
         self.members: dict[int, Address] = {}
         self.leader = 0
         self.newcomers: list[str] = []
-        self.members_due_us = 0
-        self._last_leader = 0
+        self._last_leader = self._commit_index = 0
         self._answered: dict[int, str] = {}
         self._silent: list[str] = []
 
     def learn(self, endpoint: str, discovery: DiscoverReply) -> None:
         """Record what the node at `endpoint` has reported, and that it answers."""
+        reported = {node_id: client for node_id, _, client, _ in discovery.members}
         known = set(self.members)
+        moved = {i for i in known & reported.keys() if reported[i] != self.members[i].endpoint}
+        is_behind = not discovery.leader and discovery.commit_index < self._commit_index
+        if is_behind and discovery.node_id in moved:
+            return  # a board that was replaced, and still runs at the former endpoint
+        self._commit_index = max(self._commit_index, discovery.commit_index)
+        for node_id in moved:
+            if self._answered.get(node_id) == self.members[node_id].endpoint:
+                del self._answered[node_id]
         for node_id, name, member_endpoint, status in discovery.members:
             self.members[node_id] = Address(
                 node_id=node_id, name=name, endpoint=member_endpoint, status=status
             )
         before = self.latest.reported
-        reported = {node_id: client for node_id, _, client, _ in discovery.members}
         if not known:
             with_key = reported.keys() & self.latest.loaded
             known = with_key if len(with_key) == 1 else set(before)
@@ -109,6 +118,21 @@ class KnownNodes:
         self._answered[discovery.node_id] = endpoint
         if endpoint in self._silent:
             self._silent.remove(endpoint)
+
+    def take_due(self, now_us: int) -> list[str]:
+        """Return whom to ask for the members, so that the client does not depend on a single node.
+
+        Only the nodes that it knows can name new members and their keys. So a sole member is asked
+        before it stops, and a new member is asked once, which makes the connection fetch its key.
+        """
+        endpoints, self.newcomers = self.newcomers, []
+        latest = self.latest
+        members = self.members or latest.reported
+        if len(members) == 1 and now_us >= latest.members_due_us:
+            if latest.members_due_us:  # the first time, the members were learned just before
+                endpoints += [self.endpoint_of(one) or latest.reported[one] for one in members]
+            latest.members_due_us = now_us + MEMBERS_PERIOD_US
+        return endpoints
 
     def set_leader(self, node_id: int) -> None:
         """Regard this node as the leader, and log it if the last one was another."""

@@ -380,6 +380,7 @@ def _renew(caller: Caller, leases: RenewedLeases) -> Steps[None]:
         if due and not (leases.leader and all(trust.is_confirmed for trust in due)):
             for endpoint in caller.nodes.endpoints():  # to learn the other members
                 caller.send(endpoint, DiscoverRequest(request_id=caller.next_id()), now_us)
+        caller.follow_members()
         for trust in due:
             if not trust.is_confirmed:
                 debug("retries", "trying again: no node has renewed the lease %d", trust.lease)
@@ -414,7 +415,7 @@ def _take_answer(
 ) -> None:
     trust = sent.pop(reply.request_id, None)
     if isinstance(reply, DiscoverReply):
-        caller.nodes.learn(endpoint, reply)
+        caller.follow_members([(endpoint, reply)])
     elif trust is not None and isinstance(reply, SuccessReply):
         trust.renewal_confirmed(reply.request_id, caller.now_us())
         leases.leader = endpoint

@@ -313,8 +313,6 @@ AVOID_US = 5_000
 AVOID_MAX_US = 200_000
 # How many redirections are followed without a pause. Nodes may name each other during an election.
 REDIRECT_LIMIT = 3
-# While a cluster has one member, calls ask it this often whether there are more.
-MEMBERS_PERIOD_US = 500_000
 # Why a node may reject a call although it leads.
 LEADER_REASONS = (OVERLOADED, DISK_FULL, HANDING_OVER)
 
@@ -393,6 +391,7 @@ class RetryingCall:
         self._timeout_us = timeout_us
         self._pending: dict[int, _PendingRequest] = {}
         self._may_have_run = False
+        self._uncertain_ids: set[int] = set()
         self._last_replies: dict[str, LastReply] = {}
         self._foreign: set[str] = set()
         self._connection_problems: dict[str, str] = {}
@@ -412,6 +411,14 @@ class RetryingCall:
         """Return whether there is an answer or a failure."""
         return self.answer is not None or self.failure is not None
 
+    @property
+    def has_uncertain_attempt(self) -> bool:
+        """Return whether an attempt other than the one with the `answer` may have taken effect.
+
+        Only its own NotLeaderReply proves that a node has not accepted an attempt that was sent.
+        """
+        return bool(self._uncertain_ids)
+
     # --- what to do now ---------------------------------------------------------------------
 
     def advance(self, now_us: int) -> list[SendRequest]:
@@ -423,7 +430,7 @@ class RetryingCall:
             return []
         try:
             # These come first, so that their replies arrive before that to the call.
-            questions = self._follow_members(now_us)
+            questions = [self._discover(one, now_us) for one in self._nodes.take_due(now_us)]
             return [*questions, *self._ask_leader(now_us), *self._search_leader(now_us)]
         except RaftpiError as error:  # the call itself cannot be sent
             self.failure = error
@@ -465,7 +472,9 @@ class RetryingCall:
         request = self._pending.get(request_id)
         if request is not None:
             request.is_sent = True
-            self.sent_count += request.is_call
+            if request.is_call:
+                self.sent_count += 1
+                self._uncertain_ids.add(request_id)
 
     def received(self, endpoint: str, reply: Reply, now_us: int) -> None:
         """Handle a reply. A late reply to an earlier attempt counts too.
@@ -481,6 +490,8 @@ class RetryingCall:
         self._failed_counts.pop(endpoint, None)
         self._foreign.discard(endpoint)
         self._connection_problems.pop(endpoint, None)
+        if isinstance(reply, SuccessReply | NotLeaderReply):
+            self._uncertain_ids.discard(reply.request_id)
         if isinstance(reply, DiscoverReply) and not request.is_call:
             for attempt in self._pending.values():
                 if attempt.question_id == reply.request_id:
@@ -669,21 +680,6 @@ class RetryingCall:
         if leader and self._redirect_count <= REDIRECT_LIMIT and self._set_leader(leader, now_us):
             return
         self._begin_search(now_us if leader and self._redirect_count <= 1 else now_us + pause_us)
-
-    def _follow_members(self, now_us: int) -> list[SendRequest]:
-        """Return the questions that keep the client from depending on a single node.
-
-        Only the nodes that it knows can name new members and their keys. So a sole member is asked
-        before it stops, and a new member is asked once, which makes the connection fetch its key.
-        """
-        nodes = self._nodes
-        endpoints, nodes.newcomers = nodes.newcomers, []
-        if len(nodes.members) == 1 and now_us >= nodes.members_due_us:
-            # The first time, the members were learned just before.
-            if nodes.members_due_us and (leader := self._leader_endpoint()):
-                endpoints.append(leader)
-            nodes.members_due_us = now_us + MEMBERS_PERIOD_US
-        return [self._discover(endpoint, now_us) for endpoint in endpoints]
 
     # --- the search for the leader ----------------------------------------------------------
 

@@ -13,6 +13,9 @@ from raftpi.errors import Unavailable
 # A call waits for this part of its timeout. If it could wait to the end, then under a lasting
 # overload every call would begin too late to succeed.
 WAITING_PERCENT = 80
+# How many calls may be under way on one connection. Each needs a session, of which a cluster stores
+# 4,096, and a node drops replies when 1,000 wait for one connection.
+SHARED_CALL_COUNT = 256
 EARLIER_CALLS = "this client's earlier calls"
 
 
@@ -70,15 +73,17 @@ class Turns:
             if first.stalled_since_us <= since_us:
                 self.leave(first)
 
+    def is_among_first(self, turn: Turn, count: int) -> bool:
+        """Return whether fewer than `count` turns are before this one."""
+        return turn in self._queues.get(turn.name, [])[:count]
+
     def admit_all(self) -> None:
         """End all waiting, because the client is closed."""
         for queue in list(self._queues.values()):
             _admit(queue)
 
-    def check(self, turn: Turn, timeout_us: int, *, is_closed: bool) -> None:
+    def check(self, turn: Turn, timeout_us: int) -> None:
         """Raise Unavailable unless the call may go on after it has waited."""
-        if is_closed:
-            raise Unavailable("the client was closed")
         if not turn.is_due:
             raise Unavailable(
                 f"not sent: it has waited {waiting_s(timeout_us):.3g} s for {self._what}. "

@@ -6,6 +6,7 @@ that no connection is in use while the function of the program runs.
 
 import inspect
 from collections.abc import Callable
+from weakref import WeakValueDictionary
 
 from raftpi.client.core import key_value_calls, lease_calls
 from raftpi.client.core.caller import Caller, Steps
@@ -24,6 +25,15 @@ LONGEST_PAUSE_PERCENT = 20
 EARLIER_UPDATES = "this client's earlier updates of the key"
 
 
+class SharedRead:
+    """The last read of a key by an update of a client: when it began, and what it has found."""
+
+    last: tuple[int, Entry | None] | None = None
+
+
+SharedReads = WeakValueDictionary[bytes, SharedRead]
+
+
 class Update:
     """One call of `Client.update`. `entry` is what was last read or written."""
 
@@ -38,7 +48,8 @@ class Update:
         self.value = b""
         self.has_waited = False
         self.lost_count = 0
-        self.attempt_began_us = now_us = clock.now_us()
+        self.shared = SharedRead()
+        self.attempt_began_us = self._called_us = now_us = clock.now_us()
         self.last_write_us = now_us + timeout_us * WRITING_PERCENT // 100
         self._until_us = now_us + timeout_us
         self._function = function
@@ -46,6 +57,21 @@ class Update:
     def left_us(self) -> int:
         """Return what is left of the timeout."""
         return max(0, self._until_us - clock.now_us())
+
+    def share_reads(self, reads: SharedReads) -> None:
+        """Share reads with the other updates of the key that are under way."""
+        self.shared = reads.setdefault(self.key, self.shared)
+
+    def take_shared_read(self) -> bool:
+        """Begin the first attempt with the read of another update. Return False if there is none.
+
+        It must have begun after this call, or it could miss a write that was confirmed before.
+        """
+        last = self.shared.last
+        if last is None or last[0] <= self._called_us or self.lost_count:
+            return False
+        self.entry, self.attempt_began_us = last[1], clock.now_us()
+        return True
 
     def compute(self, is_closing: Callable[[], bool]) -> bool:
         """Run the function of the program. Return whether there is a `value` to write."""
@@ -83,11 +109,13 @@ def read(caller: Caller, update: Update, timeout_us: int) -> Steps[None]:
         if caller.is_closing():
             raise Unavailable("the client was closed") from error
         raise update.failure("the leader did not answer a read in time") from error
+    update.shared.last = (update.attempt_began_us, update.entry)
 
 
 def write(caller: Caller, update: Update, timeout_us: int) -> Steps[bool]:
     """Write the value. Return False if the key has changed: only then may another write follow."""
     key, value, old = update.key, update.value, update.entry.revision if update.entry else 0
+    update.shared.last = None  # a write that is based on it would fail
     if update.lease or update.ttl_us:
         steps = lease_calls.put(caller, key, value, old, update.lease, update.ttl_us, timeout_us)
     else:

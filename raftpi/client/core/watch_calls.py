@@ -261,7 +261,7 @@ def _read_stream(caller: Caller, state: WatchState, stream: Stream, until_us: in
     stream.on_news = caller.stream_has_news
     try:
         while not stream.has_news() and (limit_us := next(limits, 0)):
-            yield from caller.replies(limit_us, lambda: stream.has_news() or state.is_closed)
+            yield from _replies(caller, limit_us, lambda: stream.has_news() or state.is_closed)
     finally:
         stream.on_news = None
         if not stream.received_count:  # a request that is not sent yet ends with its call
@@ -278,6 +278,16 @@ def _read_stream(caller: Caller, state: WatchState, stream: Stream, until_us: in
     except BaseException:  # such as KeyboardInterrupt: the next reply would leave a gap
         state.end_stream()
         raise
+
+
+def _replies(
+    caller: Caller, until_us: int, is_over: Callable[[], bool]
+) -> Steps[list[tuple[str, Reply | None]]]:
+    """Return `Caller.replies`. Meanwhile, learn of the nodes that could continue the watch."""
+    caller.follow_members()
+    replies = yield from caller.replies(until_us, is_over)
+    caller.follow_members(replies)
+    return replies
 
 
 def _limits_us(caller: Caller, state: WatchState, wait_us: int, until_us: int) -> Iterator[int]:
@@ -488,7 +498,7 @@ def _ask(
     limits = _limits_us(caller, state, wait_us, until_us)
     is_lost = False
     while not is_lost and (limit_us := next(limits, 0)):
-        for endpoint, reply in (yield from caller.replies(limit_us, state.is_over)):
+        for endpoint, reply in (yield from _replies(caller, limit_us, state.is_over)):
             if endpoint != state.endpoint:
                 continue
             if isinstance(reply, SuccessReply) and reply.request_id == request.request_id:

@@ -122,6 +122,10 @@ class AsyncCaller(Caller):
         measured = self._connections.measured
         return due_us if measured is None else measured.limit_us(endpoint, due_us)
 
+    def is_checking_address(self) -> bool:
+        measured = self._connections.measured
+        return measured is not None and measured.is_checking_address()
+
     def receive(self, event: CallEvent) -> None:
         """Give this event to the call that is under way."""
         self._events.append(event)
@@ -135,7 +139,7 @@ class AsyncCaller(Caller):
 
     def ask_leader(
         self, call: ClientCall, timeout_us: int, on_pending: OnPending | None = None
-    ) -> Steps[tuple[SuccessReply, int]]:
+    ) -> Steps[tuple[SuccessReply, bool]]:
         """See `Caller.ask_leader`. New watches begin first, so they miss nothing after it."""
         if self._connections.new_watches:
             until_us = self.deadline_us(timeout_us)

@@ -18,20 +18,23 @@ from raftpi.client.core.key_value_calls import Entry
 from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
-from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
+from raftpi.client.core.turns import (
+    EARLIER_CALLS,
+    SHARED_CALL_COUNT,
+    Turn,
+    Turns,
+    timeout_position,
+    waiting_s,
+)
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchState
 from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
 from raftpi.client.io.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
-from raftpi.errors import UsageError
+from raftpi.errors import Unavailable, UsageError
 from raftpi.system import clock
 
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
-
-# How many calls of `run_in_turn` are under way at a time. Each needs a session, of which a cluster
-# stores 4,096, and a node drops replies when 1,000 wait for one connection.
-CALL_COUNT = 256
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -60,8 +63,9 @@ class AsyncPool:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._idle: list[AsyncCaller] = []
         self._busy: set[AsyncCaller] = set()
-        self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
+        self._calls = Turns(SHARED_CALL_COUNT, EARLIER_CALLS)
         self._updates = Turns(1, EARLIER_UPDATES)
+        self._reads = update_calls.SharedReads()
         self.is_closed = False
         self._latest = LatestCluster(lambda: added_nodes(key), loaded_nodes(key))
         self._abandoned = AbandonedWrites()
@@ -137,37 +141,43 @@ class AsyncPool:
         try:
             if not turn.is_due:
                 at = timeout_position(call)
-                arguments[at] = await self._wait(self._calls, turn, arguments[at])
+                left_us = await self._wait(turn, arguments[at])
+                self._calls.check(turn, arguments[at])
+                arguments[at] = left_us
             return await self.run(call, *arguments, **kwargs)
         finally:
             self._calls.leave(turn)
 
     async def update(self, update: Update) -> Entry | None:
-        """See `Client.update`."""
+        """See `ConnectionPool.update`."""
+        update.share_reads(self._reads)
         self._updates.join(turn := Turn(update.key, object()))
         try:
             if not turn.is_due:
                 update.has_waited = True
-                await self._wait(self._updates, turn, update.timeout_us)
+                await self._wait(turn, update.timeout_us)
             while True:
-                await self.run_in_turn(update_calls.read, update, update.left_us())
+                if not update.take_shared_read():
+                    await self.run_in_turn(update_calls.read, update, update.left_us())
                 if not update.compute(lambda: self.is_closed):
                     return update.entry
+                self._updates.check(turn, update.timeout_us)
                 if await self.run_in_turn(update_calls.write, update, update.left_us()):
                     return update.entry
                 await self.run(update_calls.pause, update)
         finally:
             self._updates.leave(turn)
 
-    async def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> int:
-        """Wait for a turn, and return what is left of the timeout. Raises Unavailable."""
+    async def _wait(self, turn: Turn, timeout_us: int) -> int:
+        """Wait a limited time for a turn. Return the rest of the timeout. Raises Unavailable."""
         self._connect()
         until_us, is_due = clock.now_us() + timeout_us, asyncio.Event()
         turn.wake = is_due.set
         with suppress(TimeoutError):
             async with asyncio.timeout(waiting_s(timeout_us)):
                 await is_due.wait()
-        turns.check(turn, timeout_us, is_closed=self.is_closed)
+        if self.is_closed:
+            raise Unavailable("the client was closed")
         return max(0, until_us - clock.now_us())
 
     def end_streams(self) -> None:

@@ -44,6 +44,9 @@ class AsyncSockets:
     def limit_us(self, endpoint: str, due_us: int) -> int:
         return self._connections.limit_us(endpoint, due_us, clock.now_us())
 
+    def is_checking_address(self) -> bool:
+        return self._connections.is_checking_address()
+
     def cancel(self, request_ids: Collection[int]) -> None:
         self._connections.cancel(request_ids)
 

@@ -137,6 +137,32 @@ class AddressFinder:
         untried = {attempt.address for attempt in self._untried(search, keys, now_us)}
         return bool(untried - {present.address, *search.waited_ms})
 
+    def other_address(
+        self, search: Search, present: Attempt, reported: Iterable[tuple[str, str]], now_us: int
+    ) -> str:
+        """Return a numeric endpoint to which the name has moved from that of `present`, or "".
+
+        `reported` are `DiscoverReply.addresses`. Unless they confirm the present address, the name
+        is looked up too. Each address is returned once in a search. Raises OSError.
+        """
+        here = address_in(present.address)
+        told = [one for host, one in reported if self._has_keys and host == search.host]
+        if not search.host or set(told) == {here}:
+            return ""
+        if not told or search.waited_ms:
+            self.look_up(search, now_us)
+        resolved = self._resolved.get(search.host, ())
+        for address in (*told, *(() if here in resolved else resolved)):
+            numeric = with_address(search.endpoint, address)
+            if address != here and numeric not in search.waited_ms:
+                search.waited_ms[numeric] = CLIENT_CONNECT_MS
+                return numeric
+        return ""
+
+    def is_looking_up(self, search: Search) -> bool:
+        """Return whether the lookup of this search is under way."""
+        return search.has_looked_up and search.host in self._asked_us
+
     def wrong_keys(self, search: Search) -> set[str]:
         """Return the keys that the node does not have. A failure at a mere hint proves nothing."""
         resolved = self._resolved.get(search.host, ())

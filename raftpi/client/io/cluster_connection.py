@@ -64,6 +64,9 @@ class ClusterConnection(Caller):
     def limit_us(self, endpoint: str, due_us: int) -> int:
         return self._connections.limit_us(endpoint, due_us, clock.now_us())
 
+    def is_checking_address(self) -> bool:
+        return self._connections.is_checking_address()
+
     def cancel(self, request_ids: Collection[int]) -> None:
         """Discard those of these requests that were not sent yet."""
         self._connections.cancel(request_ids)

@@ -77,7 +77,7 @@ class _SharingCaller(Caller):
 
     def __init__(self, connection: ClusterConnection, owners: dict[int, "_SharingCaller"]) -> None:
         super().__init__(connection.nodes.given, connection.is_closing, connection.nodes.latest)
-        self.streams = connection.streams
+        self.streams, self.abandoned = connection.streams, connection.abandoned
         self.events: list[CallEvent] = []
         self.until_us = 0
         self.is_woken = False
@@ -103,6 +103,9 @@ class _SharingCaller(Caller):
 
     def limit_us(self, endpoint: str, due_us: int) -> int:
         return self._connection.limit_us(endpoint, due_us)
+
+    def is_checking_address(self) -> bool:
+        return self._connection.is_checking_address()
 
     def _forget(self, request_ids: Sequence[int]) -> None:
         self._connection.cancel(request_ids)

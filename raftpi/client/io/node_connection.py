@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 
 from raftpi.client.core.link import Link
 from raftpi.client.io.attempts import Attempt, Search
+from raftpi.transport.client_protocol import DiscoverReply
 from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.keys import ClientKey
 from raftpi.transport.sockets import (
@@ -26,8 +27,9 @@ class NodeConnection:
     """A connection that is open, or is being opened.
 
     `attempt` is the present one of `search`. There is none while an address is missing, or with
-    `awaits_key` a key that the node accepts. `lacks_leader`: the node has last named no leader.
-    `has_sent`: a request was handed to the open connection. `parallel`: see `_connect_in_parallel`.
+    `awaits_key` a key that the node accepts. `discovery` is its last answer to who leads.
+    `has_sent`: a request was handed to the open connection. `parallel` is a second attempt while
+    it is being opened. `probe` is an attempt of `recheck`: see `NodeConnections._is_replaced`.
     """
 
     socket: Socket
@@ -36,11 +38,27 @@ class NodeConnection:
     link: Link
     search: Search
     attempt: Attempt = field(default_factory=Attempt)
-    lacks_leader: bool = False
+    discovery: DiscoverReply | None = None
     awaits_key: bool = False
     has_sent: bool = False
     parallel: "NodeConnection | None" = None
+    recheck: Search | None = None
+    probe: "NodeConnection | None" = None
     unsent: list[tuple[int, bytes]] = field(default_factory=list)
+
+    @property
+    def lacks_leader(self) -> bool:
+        """Whether the node has last named no leader."""
+        reply = self.discovery
+        return reply is not None and not (reply.leader and reply.commit_index)
+
+    @property
+    def is_isolated(self) -> bool:
+        """Whether the node has last known no leader and no majority, unlike in an election."""
+        reply = self.discovery
+        if reply is None or reply.leader:
+            return False
+        return reply.alive_count <= max(1, reply.voter_count // 2)
 
     def connect(self, attempt: Attempt, key: ClientKey | None) -> None:
         """Make this attempt. Raises zmq.ZMQError if the address is not valid."""

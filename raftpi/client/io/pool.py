@@ -22,7 +22,14 @@ from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
 from raftpi.client.core.streams import Stream
-from raftpi.client.core.turns import EARLIER_CALLS, Turn, Turns, timeout_position, waiting_s
+from raftpi.client.core.turns import (
+    EARLIER_CALLS,
+    SHARED_CALL_COUNT,
+    Turn,
+    Turns,
+    timeout_position,
+    waiting_s,
+)
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event
 from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
@@ -30,7 +37,7 @@ from raftpi.client.io.cluster_connection import ClusterConnection
 from raftpi.client.io.green_threads import can_start_thread, check_threads_can_wait, is_in_hub
 from raftpi.client.io.multiplexer import Multiplexer, SharedCall
 from raftpi.client.io.shared_context import keep_untouched, shared_context
-from raftpi.errors import RaftpiError, UsageError
+from raftpi.errors import RaftpiError, Unavailable, UsageError
 from raftpi.system import clock
 from raftpi.transport.keys import ClientKey
 
@@ -42,7 +49,7 @@ CALL_COUNT = 16
 WAITING_COUNT = 8
 # Connections are closed after this time without a call, except those that were used last.
 IDLE_US = 10_000_000
-# An update that waits for its turn checks this many times whether a slow function delays it.
+# A call that waits for its turn checks this many times whether it can go on in another way.
 CHECK_COUNT = 8
 
 P = ParamSpec("P")
@@ -78,7 +85,7 @@ class ConnectionPool:
 
     A call borrows a `ClusterConnection` with its own sockets and its own session, because ZeroMQ
     sockets belong to one thread and a session runs one command at a time. Beyond the limits above,
-    `run_in_turn` waits, and `run` uses the `Multiplexer`.
+    calls use the `Multiplexer`: those of `run` at once, and those of `run_in_turn` after a wait.
     """
 
     def __init__(self, endpoints: tuple[str, ...], key: ClientKey | None, timeout_us: int) -> None:
@@ -96,6 +103,7 @@ class ConnectionPool:
         self._busy: dict[ClusterConnection, int] = {}  # with the id of the thread
         self._calls = Turns(CALL_COUNT, EARLIER_CALLS)
         self._updates = Turns(1, EARLIER_UPDATES)
+        self._reads = update_calls.SharedReads()
         self._waiting: set[object] = set()
         self._sharing_threads: set[int] = set()
         self._multiplexer: Multiplexer | None = None
@@ -166,13 +174,7 @@ class ConnectionPool:
             waiting.add(begin)
             if len(waiting) > WAITING_COUNT and self._may_share():
                 waiting.remove(begin)
-                call = SharedCall(begin)
-                try:
-                    self._sharing_threads.add(threading.get_ident())
-                    if multiplexer := self._share(call):
-                        return call.result(multiplexer.connection.wake, undo)
-                finally:
-                    self._sharing_threads.discard(threading.get_ident())
+                return self._run_shared(begin, undo, stream)
             with self._connection(stream) as connection:
                 return connection.run(begin(connection))
         finally:
@@ -184,22 +186,37 @@ class ConnectionPool:
         """Make a call when a connection is free. The wait counts towards its `timeout_us`."""
         arguments: Any = list(args)
         at = timeout_position(call)
-        with self._turn(self._calls, b"", arguments[at]) as turn, self._connection() as caller:
-            arguments[at] = max(0, arguments[at] - turn.waited_us)
-            return caller.run(call(caller, *arguments, **kwargs))
+
+        def may_share(turn: Turn) -> bool:
+            given = (*args, *kwargs.values())
+            runs_program = any(callable(one) or isinstance(one, Iterator) for one in given)
+            has_room = self._calls.is_among_first(turn, SHARED_CALL_COUNT)
+            return has_room and not runs_program and self._may_share()
+
+        timeout_us = arguments[at]
+        with self._turn(self._calls, b"", timeout_us, may_share) as turn:
+            arguments[at] = max(0, timeout_us - turn.waited_us)
+            if not turn.is_due and may_share(turn):
+                return self._run_shared(lambda caller: call(caller, *arguments, **kwargs))
+            self._calls.check(turn, timeout_us)
+            with self._connection() as caller:
+                return caller.run(call(caller, *arguments, **kwargs))
 
     def update(self, update: Update) -> Entry | None:
-        """See `Client.update`."""
+        """See `Client.update`. One that gets no turn in time may still read, but not write."""
         is_closing = self._closing.is_set
+        update.share_reads(self._reads)
         with self._turn(self._updates, update.key, update.timeout_us) as turn:
             update.has_waited = turn.waited_us > 0
             until_us = turn.stalled_since_us
             while True:
-                self.run_in_turn(update_calls.read, update, update.left_us())
+                if not update.take_shared_read():
+                    self.run_in_turn(update_calls.read, update, update.left_us())
                 turn.stalled_since_us = clock.now_us()
                 if not update.compute(is_closing):
                     return update.entry
                 turn.stalled_since_us = until_us
+                self._updates.check(turn, update.timeout_us)
                 if self.run_in_turn(update_calls.write, update, update.left_us()):
                     return update.entry
                 self.run(update_calls.pause, update)
@@ -213,31 +230,60 @@ class ConnectionPool:
         )
 
     @contextmanager
-    def _turn(self, turns: Turns, name: bytes, timeout_us: int) -> Iterator[Turn]:
-        """Wait for a turn, and have it during the block. Raises Unavailable."""
+    def _turn(
+        self,
+        turns: Turns,
+        name: bytes,
+        timeout_us: int,
+        may_go_on: Callable[[Turn], bool] = lambda _: False,
+    ) -> Iterator[Turn]:
+        """Have a turn during the block. It is not due if time or `may_go_on` has ended the wait."""
         turn = Turn(name, threading.get_ident(), stalled_since_us=clock.now_us() + timeout_us)
         try:
             with self._mutex:
                 self._check_is_open()
                 turns.join(turn)
             # A signal handler may have interrupted this thread while it had the mutex.
-            if not (turn.is_due or is_in_hub() or self._mutex._is_owned()):  # type: ignore[attr-defined]
-                self._wait(turns, turn, timeout_us)
+            if turn.is_due or is_in_hub() or self._mutex._is_owned():  # type: ignore[attr-defined]
+                turn.is_due = True
+            else:
+                self._wait(turns, turn, timeout_us, may_go_on)
             yield turn
         finally:
             with self._mutex:
                 turns.leave(turn)
 
-    def _wait(self, turns: Turns, turn: Turn, timeout_us: int) -> None:
+    def _wait(
+        self, turns: Turns, turn: Turn, timeout_us: int, may_go_on: Callable[[Turn], bool]
+    ) -> None:
         began_us, closing, is_due = clock.now_us(), self._closing, _ReentrantEvent()
         turn.wake, limit_s = is_due.set, waiting_s(timeout_us)
-        step_s = limit_s / CHECK_COUNT if turns is self._updates else limit_s
         while not turn.is_due and (left_s := limit_s - turn.waited_us / 1_000_000) > 0:
-            if not is_due.wait(min(left_s, step_s)):
+            if not is_due.wait(min(left_s, limit_s / CHECK_COUNT)):
                 with self._mutex:
                     turns.pass_stalled(turn.name, began_us + turn.waited_us)
             turn.waited_us = clock.now_us() - began_us
-        turns.check(turn, timeout_us, is_closed=closing.is_set())
+            if not turn.is_due and may_go_on(turn):
+                break
+        if closing.is_set():
+            raise Unavailable("the client was closed")
+
+    def _run_shared(
+        self,
+        begin: Callable[[Caller], Steps[T]],
+        undo: Callable[[T], object] | None = None,
+        stream: Stream | None = None,
+    ) -> T:
+        """Let the multiplexer make a call, or this thread if no other can start."""
+        call = SharedCall(begin)
+        try:
+            self._sharing_threads.add(threading.get_ident())
+            if multiplexer := self._share(call):
+                return call.result(multiplexer.connection.wake, undo)
+        finally:
+            self._sharing_threads.discard(threading.get_ident())
+        with self._connection(stream) as connection:
+            return connection.run(begin(connection))
 
     def _may_share(self) -> bool:
         """Return whether this thread can wait for the multiplexer.

@@ -14,8 +14,10 @@ from raftpi.client.io import async_pool, multiplexer, pool
 from raftpi.client.io.request_ids import RequestIds
 from raftpi.command import Put
 from raftpi.errors import RaftpiError, Unavailable
+from raftpi.transport.client_protocol import CommandRequest, QueryRequest
 from tests.support.clocks import suspend
 from tests.support.waiting import wait_until
+from tests.unit.client.harness import redirect
 from tests.unit.client.open_sockets import sockets_of
 
 THREAD_COUNT = 40
@@ -46,7 +48,7 @@ def test_a_burst_has_few_connections_and_gives_them_back(cluster, own, threads, 
     cluster.leader = 0
     puts = [threads.submit(own.put, "k", "v") for _ in range(THREAD_COUNT)]
     wait_until(lambda: queued_count(own) == THREAD_COUNT)
-    wait_until(lambda: len(own._pool._busy) == pool.CALL_COUNT)
+    wait_until(lambda: len(own._pool._busy) - pool.CALL_COUNT in (0, 1))
     assert len(own.status()) == 3
     cluster.leader = 1
     assert len({put.result() for put in puts}) == THREAD_COUNT
@@ -56,7 +58,8 @@ def test_a_burst_has_few_connections_and_gives_them_back(cluster, own, threads, 
 
 def test_a_call_without_a_turn_is_not_sent(cluster, make_client, threads, monkeypatch):
     monkeypatch.setattr(pool, "CALL_COUNT", 1)
-    monkeypatch.setattr(async_pool, "CALL_COUNT", 1)
+    monkeypatch.setattr(async_pool, "SHARED_CALL_COUNT", 1)
+    monkeypatch.setattr(pool, "SHARED_CALL_COUNT", 1)
     cluster.leader, is_pending = 0, threading.Event()
     with make_client(cluster.endpoints, timeout_s=30) as client:
         first = threads.submit(client.submit, Put("k", "1"), on_pending=lambda _: is_pending.set())
@@ -148,14 +151,58 @@ def test_the_updates_of_one_client_take_one_entry_each(cluster, client, threads)
     assert client.get("n").json() == len(set(cluster.applied)) == THREAD_COUNT
 
 
-def test_an_update_says_what_it_has_waited_for(cluster, own, threads):
-    cluster.leader = 0
-    first = threads.submit(own.update, "n", add_one)
-    wait_until(lambda: own._pool._busy)
+def test_calls_that_get_no_connection_share_one(cluster, own, threads):
+    may_end = threading.Event()
+    own.put("k", "v")
+    for _ in range(pool.CALL_COUNT):
+        threads.submit(own.read_node, 1, lambda _: may_end.wait(30))
+    try:
+        wait_until(lambda: len(own._pool._busy) == pool.CALL_COUNT)
+        puts = [threads.submit(own.submit, Put("k", "w"), timeout_s=4) for _ in range(THREAD_COUNT)]
+        assert len({put.result().index for put in puts}) == THREAD_COUNT
+        assert len(own._pool._busy) == pool.CALL_COUNT + 1
+        assert own._pool._multiplexer._idle[0].abandoned is own._pool._abandoned
+        with_code = threads.submit(own.submit, Put("k", "x"), on_pending=print, timeout_s=0.1)
+        assert "earlier calls" in str(with_code.exception())
+    finally:
+        may_end.set()
+
+
+def test_updates_share_only_a_read_that_began_after_their_call(cluster, own, threads):
+    may_answer = threading.Event()
+
+    def answer_late(node, request):
+        reply = node.reply(request)
+        return (not isinstance(request, QueryRequest) or may_answer.wait(30)) and reply
+
+    own.put("n", "old")
+    cluster.nodes[1].script = answer_late
+    first = threads.submit(own.update, "n", lambda entry: entry)
+    wait_until(lambda: may_answer._cond._waiters)
+    cluster.put(b"n", b"new")
+    later = [threads.submit(own.update, "n", lambda entry: entry) for _ in range(THREAD_COUNT)]
+    wait_until(lambda: len(own._pool._updates._queues[b"n"]) == 1 + THREAD_COUNT)
+    may_answer.set()
+    assert [one.result().text for one in (first, *later)] == ["old"] + ["new"] * THREAD_COUNT
+    assert cluster.nodes[1].asked(QueryRequest) == 2
+
+
+def test_an_update_without_a_turn_reads_but_does_not_write(cluster, client, threads, monkeypatch):
+    monkeypatch.setattr("raftpi.client.core.turns.WAITING_PERCENT", 1)
+    leader = cluster.nodes[1]
+    leader.script = lambda node, one: (
+        redirect(0)(one.request_id) if isinstance(one, CommandRequest) else None
+    )
+    first = threads.submit(client.update, "n", add_one)
+    wait_until(lambda: leader.asked(CommandRequest))
+    assert client.update("n", lambda entry: entry) is None
     with pytest.raises(Unavailable, match="earlier updates of the key"):
-        own.update("n", add_one, timeout_s=0.05)
-    cluster.leader = 1
-    first.result()
+        client.update("n", add_one)
+    leader.script = None
+    assert first.result().json() == 1
+
+
+def test_an_update_says_how_often_others_were_faster(cluster, own):
     with pytest.raises(Unavailable, match=r"within 1 s: other writers were faster \d+ times"):
         own.update("n", lambda _: str(cluster.put(b"n", b"other")), timeout_s=1)
 

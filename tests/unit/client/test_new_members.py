@@ -2,8 +2,7 @@
 
 from dataclasses import replace
 
-from raftpi.client.core.known_nodes import KnownNodes
-from raftpi.client.core.retries import MEMBERS_PERIOD_US
+from raftpi.client.core.known_nodes import MEMBERS_PERIOD_US, KnownNodes
 from raftpi.transport.client_protocol import CommandRequest, DiscoverRequest
 from tests.unit.client.harness import MEMBERS, CallHarness, at, write
 
@@ -19,7 +18,7 @@ def knowing(member_count):
 def later_call(nodes):
     """Return a call that begins one period after the first."""
     assert CallHarness(write(), nodes=nodes).asked(DiscoverRequest) == []
-    nodes.members_due_us -= MEMBERS_PERIOD_US
+    nodes.latest.members_due_us -= MEMBERS_PERIOD_US
     return CallHarness(write(), nodes=nodes)
 
 

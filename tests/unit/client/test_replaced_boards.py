@@ -5,6 +5,7 @@ import os
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,13 @@ import pytest
 from raftpi.client.io.connection import TRUST_REQUEST_PERIOD_US
 from raftpi.errors import Unavailable
 from raftpi.transport import keys as key_files
-from raftpi.transport.client_protocol import Request, TrustRequest
+from raftpi.transport.client_protocol import (
+    DiscoverRequest,
+    RenewRequest,
+    Request,
+    TrustRequest,
+    WatchRequest,
+)
 from raftpi.transport.keys import (
     Trust,
     TrustedClient,
@@ -136,6 +143,39 @@ def test_a_client_with_the_key_of_one_member_fetches_the_others_before_it_needs_
         boards.nodes[1].script = lambda *_: SILENCE
         boards.leader = 3
         assert client.get("heating").value == b"on"
+
+
+@pytest.mark.parametrize(
+    ("use", "grows_later"),
+    [("watch", False), ("watch", True), pytest.param("lease", True, marks=pytest.mark.slow)],
+)
+def test_a_client_that_only_waits_fetches_the_keys_too(boards, make_client, use, grows_later):
+    def alone(node, request):
+        if not isinstance(request, DiscoverRequest):
+            return None
+        reply = node.reply(request)
+        return replace(reply, members=reply.members[:1])
+
+    boards.leader, first = 1, boards.nodes[1]
+    first.script = alone if grows_later else None
+    write_trust(boards.trust_file, replace(boards.trust, nodes=boards.trust.nodes[:1]))
+    with ThreadPoolExecutor(1) as thread, make_client(key=boards.key_file) as client:
+        if use == "watch":
+            watch = client.watch("k", after=boards.index)
+            changes = thread.submit(lambda: next(one.changes for one in watch if one.changes))
+        else:
+            lease = client.lease(3)
+        wait_until(lambda: first.asked(WatchRequest) > 1 or first.asked(RenewRequest))
+        first.script = None
+        wait_until(lambda: read_trust(boards.trust_file) == boards.trust)
+        boards.leader = 3
+        first.stop()
+        if use == "watch":
+            boards.put(b"k", b"new")
+            assert changes.result(30)[0].value == b"new"
+        else:
+            wait_until(lambda: boards.nodes[3].asked(RenewRequest))
+            lease.check()
 
 
 @pytest.mark.parametrize("reason", ["board", "link", "owner"])

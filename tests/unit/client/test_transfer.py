@@ -1,0 +1,46 @@
+"""`transfer` waits for a target that only needs time."""
+
+from dataclasses import replace
+
+import pytest
+
+from raftpi.errors import Refused
+from raftpi.transport.client_protocol import RejectedReply, TransferRequest
+
+# As nodes of 0.4.0 send them.
+UNFIT = "no transfer: the target still applies its log, or its disk is slow or full"
+NOBODY = "no transfer: no other healthy voter has answered recently"
+
+
+def refuse(cluster, reason, count):
+    def script(node, request):
+        is_refused = isinstance(request, TransferRequest) and node.asked(TransferRequest) <= count
+        return RejectedReply(request_id=request.request_id, reason=reason) if is_refused else None
+
+    cluster.nodes[1].script = script
+
+
+@pytest.mark.parametrize(("target", "reason"), [("pi2", UNFIT), (None, NOBODY)])
+def test_it_is_repeated_until_the_target_is_fit(cluster, client, target, reason):
+    refuse(cluster, reason, 2)
+    client.transfer(target)
+    assert cluster.nodes[1].asked(TransferRequest) == 3
+
+
+def test_the_refusal_is_raised_when_the_time_is_over(cluster, client, monkeypatch):
+    monkeypatch.setattr("raftpi.client.core.cluster_calls.WAITING_PERCENT", 2)
+    refuse(cluster, UNFIT, 1000)
+    with pytest.raises(Refused, match=UNFIT):
+        client.transfer(2)
+
+
+@pytest.mark.parametrize(
+    ("target", "reason"), [(2, UNFIT), (None, NOBODY), (3, "the target is not a voter")]
+)
+def test_it_does_not_wait_if_time_cannot_help(cluster, client, target, reason):
+    full = replace(cluster.nodes[2]._status(), condition="disk_full")
+    cluster.nodes[2]._status = lambda: full
+    cluster.nodes[3].stop()
+    refuse(cluster, reason, 1)
+    with pytest.raises(Refused, match=reason):
+        client.transfer(target)
