@@ -11,6 +11,7 @@ from typing import Any
 
 from prometheus_client.core import Metric
 
+from installer import access, rebuild
 from raftpi.cli.arguments import build
 from raftpi.cli.commands.status import StatusView, WearView
 from raftpi.cli.connection import ClusterEndpoints, NodeEndpoint
@@ -82,6 +83,7 @@ from raftpi.transport.peer_protocol import ClusterNotice, FramePacker, pack_fram
 from raftpi.web.application import ENDPOINTS
 from raftpi.web.endpoint import description
 from raftpi.web.metrics import node_metrics
+from tests.deployment.installer.boards import three
 
 BETWEEN_NODES: dict[str, type] = {
     "request pre-vote": RequestPreVote,
@@ -220,6 +222,12 @@ def stored_ttls_ms(directory: str) -> dict[int, int]:
     """Return the time to live of each lease in the data directory of a stopped node."""
     _, machine = read_held_state(RealDisk(), directory)
     return {lease: ttl_us // 1000 for lease, ttl_us in machine.lease_ttls().items()}
+
+
+def rebuilt_inventory(text: str) -> tuple[dict[str, Any], set[str]]:
+    """Return the variables by host, and the removed keys, of boards with this inventory.json."""
+    boards = three(texts={"inventory.json": text})
+    return rebuild.hosts(boards), access.removed_identities(boards)
 
 
 # --- command line, HTTP, configuration ------------------------------------------------------

@@ -45,6 +45,7 @@ from raftpi.status import (
     EntryTimes,
     NodeStatus,
     PeerStatus,
+    ReportStatus,
     ScrubStatus,
     SyncStatus,
     WearSpan,
@@ -116,6 +117,7 @@ EXTENDED_COMMANDS: dict[str, tuple[Stamp | None, ExtendedCommand]] = {
     "unlock": (STAMP, Unlock(name=b"heater", lease=5, request=6)),
     "end lease": (STAMP, EndLease(lease=5)),
     "end lease, of somebody else": (STAMP, EndLease(lease=5, by_owner=False)),
+    "renewal notice": (None, ExpireLeases(term=0, leases=(5, 70_000))),
     "expire leases": (None, ExpireLeases(term=4, leases=(5, 70_000))),
     "raise level": (None, RaiseLevel(level=2)),
 }
@@ -274,6 +276,28 @@ STATUS_OF_0_3 = replace(
     data_in_memory=True,
     replaced_clusters=("00000000000000ff",),
 )
+# And for those that release e4dc36eb added.
+STATUS_OF_0_4 = replace(
+    STATUS_OF_0_3,
+    scrub=replace(STATUS_OF_0_3.scrub, unacknowledged_count=2),
+    silent_at_least=False,
+    backup_expected_us=70_000,
+    backup_failure="no directory",
+    certificate_left_us=80_000,
+    certificate_failure="no key",
+    recent_term_count=3,
+    report=ReportStatus(
+        written_us_ago=90_000,
+        compared_us_ago=100_000,
+        differing=("00000000000000fe",),
+        has_majority=False,
+        check_failure="no answer",
+        delivery_failure="no route",
+        can_send=True,
+        message_number=4,
+        message_digest="4e5f",
+    ),
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -317,6 +341,7 @@ STATUSES: dict[str, object] = {
     "every field of level 2": LEVEL_2_STATUS,
     "every field of 0.2.0": STATUS_OF_0_2,
     "every field of 0.3.0": STATUS_OF_0_3,
+    "every field of 0.4.0": STATUS_OF_0_4,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(
