@@ -49,10 +49,7 @@ SILENT_WIFI = Line("failover, leader silent, both with 1.5 s (`wifi`)", "silent-
 MEMORY = Line(f"memory of a node after {MEMORY_PUT_COUNT:,} writes", "memory")
 IDLE = Line("idle use of one core, with raftpi's LED service", "idle")
 TABLES = {
-    "headline": (
-        *(PUT, READ, CLIENT_PUT, ASYNC_PUTS, PUTS_16, PUTS_500, PUT_COST),
-        *(SILENT_EQUAL, SILENT_WIFI, MEMORY, IDLE),
-    ),
+    "headline": (PUT, READ, PUTS_16, SILENT_EQUAL, MEMORY),
     "programs": (
         CLIENT_PUT,
         ASYNC_PUTS,
