@@ -12,6 +12,7 @@ from functools import partial
 from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL
 from raftpi.node import Node
 from raftpi.raft.invariants import InvariantError
+from raftpi.raft.log import LogEntry
 from raftpi.raft.ready import Role
 from raftpi.verification.linearizability import Operation, SearchResult, check
 from raftpi.verification.recording import Document
@@ -27,6 +28,7 @@ from raftpi.verification.sim.node_driver import CodeUnderTest
 from raftpi.verification.sim.plan import KINDS, SECOND_US, PlanOverrides, SimulationPlan, draw
 from raftpi.verification.sim.progress_run import ProgressRun
 from raftpi.verification.sim.recorder import Recorder
+from raftpi.verification.sim.single_writes import check_applied_once
 from raftpi.verification.sim.trace import VIOLATED, Trace, Verbosity
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom, Violation
 
@@ -155,6 +157,9 @@ class SimulationRun:
         self._coordination = None
         if plan.coordination is not None:
             self._coordination = CoordinationRun(self.cluster, plan, plan.coordination)
+        self._committed: list[LogEntry] = []
+        if plan.coordination is None and plan.progress is None:  # other runs repeat values
+            self.cluster.context.commit_history.on_commit = self._committed.append
         self._progress = ProgressRun(self.cluster, plan, self.history) if plan.progress else None
         self._comparison = None
         if self._coordination is not None and plan.compare:
@@ -348,6 +353,7 @@ class SimulationRun:
         report = check(self.history)
         if report.verdict is not SearchResult.LINEARIZABLE:
             raise Violation("linearizability", f"{report.verdict.value}: {report.text}")
+        check_applied_once(self._committed)
 
     def _answered_count(self) -> int:
         return sum([client.answered_count for client in self.clients])
