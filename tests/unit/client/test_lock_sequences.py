@@ -19,6 +19,7 @@ from raftpi.errors import LockLost, Timeout, Unavailable, UsageError
 from raftpi.system import clock
 from raftpi.transport.client_protocol import RenewRequest
 from tests.support.fake_node import FakeCluster
+from tests.support.soak import soak_except, soak_size
 from tests.unit.client.test_locks import pass_s
 
 TTL_S = 0.15
@@ -29,7 +30,7 @@ WAYS = (
     ("with", "nested", "error", "release twice"),
 )
 EXPECTED = (LockLost, Timeout, Unavailable, UsageError, ZeroDivisionError)
-SEEDS = [*range(4), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(4, 500))]
+SEEDS = soak_except(range(4), range(soak_size(20, full=500)))
 
 
 class Room:
