@@ -24,6 +24,12 @@ def test_goes_on():
 """
 
 
+@pytest.fixture(autouse=True)
+def without_plugins(monkeypatch):
+    """They take most of the time of pytest's start."""
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+
 @pytest.mark.limit_s(60)
 def test_a_hanging_test_fails_and_the_next_one_runs(pytester: pytest.Pytester) -> None:
     pytester.makeconftest((ROOT / "tests" / "conftest.py").read_text(encoding="utf-8"))

@@ -36,7 +36,7 @@ def make_test(tmp_path):
 
 
 def test_pytest_starts_without_apt(make_test):
-    assert "python -m pytest -rfE -n 5 " in make_test().stdout
+    assert "python -m pytest -rfE -n 6 " in make_test().stdout
 
 
 def test_a_wrong_micropython_that_the_user_named_is_an_error(make_test):
