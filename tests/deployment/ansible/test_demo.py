@@ -92,6 +92,7 @@ def test_a_step_ends_only_with_its_effect(monkeypatch, kind, boards, states, is_
 
 
 @pytest.mark.parametrize("commit", ["today", *RELEASES])
+@pytest.mark.slow
 def test_the_script_finds_its_modules_in_every_version(commit: str, tmp_path: Path) -> None:
     """The script also runs on boards with an older version of raftpi."""
     version: Version = TODAY if commit == "today" else release_from_history(commit, tmp_path)

@@ -17,6 +17,7 @@ from tests.deployment.kubernetes.bench.sandbox import PROJECT
 from tests.deployment.kubernetes.prometheus import prometheus
 from tests.deployment.kubernetes.release import API, CHART, NAME, RELEASE, Release, is_ready
 from tests.deployment.kubernetes.writer_pod import PYTHON, WriterPod
+from tests.support.soak import soak_size
 from tests.support.waiting import WaitTimeout
 
 # The longest pause of writes: when the leader fails, during a change, and after pods run again.
@@ -186,7 +187,7 @@ def test_the_daemon_of_the_leader_is_killed(trial):
         assert new["term"] > old["term"]
 
 
-@pytest.mark.parametrize("count", [1, pytest.param(10, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("count", [1, pytest.param(soak_size(3, full=10), marks=pytest.mark.soak)])
 def test_the_service_of_a_pod_reaches_it_as_soon_as_it_is_ready(trial, count):
     """A rolling update may make it the leader at that moment."""
     release, pod = trial.release, THREE[-1]

@@ -89,6 +89,7 @@ def test_clients_know_the_first_nodes_and_keep_them_for_no_replicas(fake_api, mo
 
 
 @pytest.mark.parametrize("other_run", [False, True], ids=["interrupted", "overtaken"])
+@pytest.mark.slow
 def test_nothing_stored_is_replaced_whatever_happens_between_two_requests(
     fake_api, mounted, other_run
 ):

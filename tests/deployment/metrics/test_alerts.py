@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from tests import ROOT
 from tests.deployment.metrics.promtool import promtool
 
@@ -20,6 +22,7 @@ def test_prometheus_accepts_the_rules() -> None:
     assert "15 rules found" in promtool("check", "rules", ALERTS)
 
 
+@pytest.mark.slow
 def test_each_alert_fires_only_if_there_is_a_problem() -> None:
     promtool("test", "rules", ROOT / "tests/deployment/metrics/alerts.yml")
 

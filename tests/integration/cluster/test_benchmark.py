@@ -14,6 +14,8 @@ from bench.systems.raftpi import Raftpi
 from raftpi.formats.fixed_texts import NO_QUORUM
 from raftpi.transport.client_protocol import NotLeaderReply, pack_reply
 
+pytestmark = pytest.mark.slow
+
 SLOW_SYNCS = PROFILES["card"]
 
 
@@ -106,7 +108,6 @@ def test_after_a_failure_the_next_row_has_a_new_cluster(monkeypatch) -> None:
     assert len(found["card"]["read"]["raftpi"]["value"]) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.root
 def test_the_rows_on_wifi_use_the_simulated_links() -> None:
     [found] = compare({"raftpi": Raftpi}, {"card": ["scans-wifi", "catch-up"]}, 1, 1, math.inf)
@@ -117,7 +118,6 @@ def test_the_rows_on_wifi_use_the_simulated_links() -> None:
     assert catch_up["received_mb"][0] > 10
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row", ["client-put", "async-puts", "client-list"])
 def test_a_program_with_a_library_is_measured(tmp_path, row) -> None:
     with Raftpi(tmp_path, SLOW_SYNCS.sync_s) as cluster:

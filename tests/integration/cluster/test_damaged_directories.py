@@ -114,6 +114,7 @@ def ended(cluster: LocalCluster) -> tuple[int, str]:
     return done.returncode, done.stdout
 
 
+@pytest.mark.slow
 def test_each_kind_of_damage_is_reported_with_exit_code_file_and_offset(
     single: LocalCluster, tmp_path: Path
 ) -> None:
@@ -153,6 +154,7 @@ def test_a_directory_in_use_ends_the_second_daemon_with_11(single: LocalCluster)
     assert "Traceback" not in said
 
 
+@pytest.mark.slow
 def test_harmless_damage_does_not_prevent_a_start(single: LocalCluster) -> None:
     data = Path(single.node(1).data)
     (data / "lock").write_bytes(b"\xff" * 100)

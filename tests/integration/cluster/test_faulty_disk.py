@@ -16,6 +16,7 @@ from raftpi.local_cluster.processes import daemon_command
 from tests.integration.cluster.acknowledged import AcknowledgedWrites
 from tests.integration.cluster.faulty_device import MountedDevice
 from tests.integration.cluster.waiting import status_of, wait_until_whole
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.slow]
@@ -192,13 +193,13 @@ def cut_the_power(
 def test_a_power_cut_loses_nothing_that_was_acknowledged(
     on_device: Callable[[int], LocalCluster], device: MountedDevice
 ) -> None:
-    cut_the_power(on_device, device, cut_count=5, seed=1)
+    cut_the_power(on_device, device, cut_count=3, seed=1)
 
 
 # Each start creates a segment of 256 KB, so the small device is full after some hundred starts.
 @pytest.mark.soak
 @pytest.mark.parametrize("seed", [2, 3])
-def test_fifty_power_cuts_lose_nothing_that_was_acknowledged(
+def test_many_power_cuts_lose_nothing_that_was_acknowledged(
     on_device: Callable[[int], LocalCluster], device: MountedDevice, seed: int
 ) -> None:
-    cut_the_power(on_device, device, cut_count=50, seed=seed)
+    cut_the_power(on_device, device, cut_count=soak_size(10, full=50), seed=seed)

@@ -18,6 +18,7 @@ from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.support.growing_file import complete_lines
 from tests.support.ports import free_port
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 TTL_S = 3.0
@@ -25,7 +26,7 @@ FAULT_EVERY_S = 10.0
 # Twice the longest election timeout with `wired` timing, for the first votes may be split.
 ELECTION_S = 0.6
 # How long the soak test takes.
-SOAK_S = float(os.environ.get("GREENHOUSE_S", "300"))
+SOAK_S = float(os.environ.get("GREENHOUSE_S", soak_size(60, full=300)))
 
 
 def latest_end_s(leader_changes: int) -> float:

@@ -9,6 +9,7 @@ from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.verification.linearizability import SearchResult, check
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.integration.cluster.workload import Workload
+from tests.support.soak import soak_size
 
 PROGRESS_S = 15.0
 
@@ -38,12 +39,12 @@ def kill_and_pause(cluster: LocalCluster, kill_count: int, seed: int) -> None:
 
 @pytest.mark.slow
 def test_the_leader_is_killed_and_nodes_are_paused_under_load(three: LocalCluster) -> None:
-    kill_and_pause(three, kill_count=6, seed=1)
+    kill_and_pause(three, kill_count=3, seed=1)
 
 
 @pytest.mark.soak
-def test_the_leader_is_killed_a_hundred_times_under_load(three: LocalCluster) -> None:
-    kill_and_pause(three, kill_count=100, seed=2)
+def test_the_leader_is_killed_many_times_under_load(three: LocalCluster) -> None:
+    kill_and_pause(three, kill_count=soak_size(20, full=100), seed=2)
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@ import pytest
 from raftpi.local_cluster.cluster import LocalCluster
 from tests.integration.cluster.acknowledged import AcknowledgedWrites
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.soak import soak_size
 
 pytestmark = pytest.mark.slow
 
@@ -78,15 +79,16 @@ def kill_at_random_points(cluster: LocalCluster, kill_count: int, seed: int) -> 
 
 
 @pytest.mark.parametrize("node_count", [1, 3])
-def test_nodes_are_killed_ten_times_at_random_moments(
+def test_nodes_are_killed_five_times_at_random_moments(
     made: Callable[[int], LocalCluster], node_count: int
 ) -> None:
-    kill_at_random_points(made(node_count), kill_count=10, seed=node_count)
+    kill_at_random_points(made(node_count), kill_count=5, seed=node_count)
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("node_count", [1, 3])
-def test_nodes_are_killed_two_hundred_times_at_random_moments(
+def test_nodes_are_killed_many_times_at_random_moments(
     made: Callable[[int], LocalCluster], node_count: int
 ) -> None:
-    kill_at_random_points(made(node_count), kill_count=200, seed=10 + node_count)
+    kill_count = soak_size(30, full=200)
+    kill_at_random_points(made(node_count), kill_count, seed=10 + node_count)

@@ -243,6 +243,7 @@ def test_commands_work_with_just_the_right_that_they_need(
     assert sorted(path.name for path in Path().iterdir()) == ["all.jsonl", "input"]
 
 
+@pytest.mark.slow
 def test_import_and_restore_need_only_the_right_to_write_their_keys(
     guarded: GuardedCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -276,6 +277,7 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
             assert said == (0, "0 keys written, 1 deleted")
 
 
+@pytest.mark.slow
 def test_removed_keys_learn_why_their_watches_and_locks_end(guarded: GuardedCluster) -> None:
     with (
         connect(guarded, "bob") as bob,

@@ -8,10 +8,11 @@ import pytest
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from tests.integration.cluster.slow_processor import SlowProcessor
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 SHARE = 0.1
-SOAK_S = 600
+SOAK_S = soak_size(30, full=600)
 BETWEEN_WRITES_S = 0.5
 BURST_COUNT = 300
 
@@ -37,7 +38,7 @@ def slow(make_cluster: Callable[..., LocalCluster]) -> Iterator[LocalCluster]:
 
 @pytest.mark.soak
 @pytest.mark.root
-def test_slow_nodes_keep_their_leader_for_ten_minutes(slow: LocalCluster) -> None:
+def test_slow_nodes_keep_their_leader(slow: LocalCluster) -> None:
     with Client(slow.endpoints(), timeout_s=20) as client:
         # More than a tenth of a core can handle, so that the check below shows that they are slow.
         for number in range(BURST_COUNT):
@@ -53,7 +54,7 @@ def test_slow_nodes_keep_their_leader_for_ten_minutes(slow: LocalCluster) -> Non
             client.get("beat")
             return time.monotonic() >= end_s
 
-        wait_until(beat, "ten minutes are over", SOAK_S + 60, poll_s=BETWEEN_WRITES_S)
+        wait_until(beat, "the time is over", SOAK_S + 60, poll_s=BETWEEN_WRITES_S)
         after = client.status()
     assert [status.term for status in after] == [before.term] * 3
     assert {status.leader for status in after} == {before.id}

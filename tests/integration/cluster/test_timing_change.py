@@ -40,6 +40,7 @@ def notes_of_status(cluster):
     ],
     ids=["changed", "lease_reads", "not named"],
 )
+@pytest.mark.slow
 def test_the_timing_after_a_restart(make_cluster, before, after, used, configured):
     cluster = make_cluster(1)
     restart_with(cluster, 1, before)

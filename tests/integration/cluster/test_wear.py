@@ -10,6 +10,7 @@ from raftpi.daemon.measurements import REFRESH_US, UNKNOWN, kernel_written_bytes
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import WearSpan
 from tests.integration.cluster.waiting import status_of, wait_until_whole
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 PUT_COUNT = 20
@@ -61,10 +62,10 @@ def test_an_idle_cluster_keeps_its_leader_and_writes_nothing(three: LocalCluster
 
 
 @pytest.mark.soak
-def test_an_idle_cluster_writes_no_byte_in_ten_minutes(steady: LocalCluster) -> None:
+def test_an_idle_cluster_writes_no_byte_for_a_long_time(steady: LocalCluster) -> None:
     with Client(steady.endpoints()) as client:
         client.put("before", "the silence")
-    stay_idle(steady, 600)
+    stay_idle(steady, soak_size(70, full=600))
 
 
 @pytest.mark.slow

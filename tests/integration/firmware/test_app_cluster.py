@@ -6,6 +6,7 @@ from firmware.device import protocol
 from firmware.device.cluster import MAX_WAITING_WRITES, Cluster
 from firmware.device.store import MAX_KEYS
 from tests.integration.firmware.simulation import CLIENT_SIGNER, SECOND_US, World, search
+from tests.support.soak import soak_except, soak_size
 
 MAX_AGE_S = 6
 
@@ -145,9 +146,7 @@ def search_with_apps(directory, seed):
     search(directory, seed, more_workers=lambda world: [Apps(world)])
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 30))]
-)
+@pytest.mark.parametrize("seed", soak_except([0], range(soak_size(10, full=30))))
 def test_random_faults_break_no_promise(tmp_path, seed):
     search_with_apps(tmp_path, seed)
 

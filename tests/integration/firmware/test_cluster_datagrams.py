@@ -14,14 +14,15 @@ from firmware.device.store import MAX_CLIENTS
 from firmware.local_cluster import WAIT_S, LocalCluster
 from tests.integration.firmware.clusters import TIMING
 from tests.integration.firmware.tap import Tap
+from tests.support.soak import soak_size
 
 # Of how many datagrams that were recorded, and of how many lengths, one is tried.
 pytestmark = pytest.mark.parametrize(
     ("member_count", "step"),
     [
         pytest.param(3, 5, id="short-3", marks=pytest.mark.slow),
-        pytest.param(5, 1, id="long-5", marks=pytest.mark.soak),
-        pytest.param(7, 1, id="long-7", marks=pytest.mark.soak),
+        pytest.param(5, soak_size(3, full=1), id="long-5", marks=pytest.mark.soak),
+        pytest.param(7, soak_size(5, full=1), id="long-7", marks=pytest.mark.soak),
     ],
 )
 

@@ -18,7 +18,7 @@ from tests.integration.firmware.clusters import (
     longest_key,
     longest_value,
 )
-from tests.support.soak import soak_except
+from tests.support.soak import soak_except, soak_size
 
 # After each fault, this many operations of each kind must find or change a key.
 DONE_COUNT = 3
@@ -165,7 +165,7 @@ class Faults:
     "round_count",
     [
         pytest.param(1, id="short", marks=pytest.mark.slow),
-        pytest.param(10, id="long", marks=pytest.mark.soak),
+        pytest.param(soak_size(2, full=10), id="long", marks=pytest.mark.soak),
     ],
 )
 def test_the_history_is_linearizable(built, micropython, tmp_path, member_count, round_count):

@@ -10,12 +10,14 @@ from firmware.device.store import MAX_KEYS
 from firmware.local_cluster import WAIT_S, LocalCluster
 from tests import ROOT
 from tests.integration.firmware.clusters import LOSS_PERCENT, TIMING, longest_key, longest_value
+from tests.support.soak import soak_size
 
 APP = ROOT / "examples/switch/relay.py"
 MIN_FREE_BYTES = 50 * 1024
 # What a member holds for a moment, or because it has led. The smallest object has 16 bytes, so one
 # that is kept for each put exceeds this after 160 puts.
 TOLERANCE_BYTES = 2560
+SOAK_PUT_COUNTS = soak_size((100, 700), full=(1000, 10_000))
 
 
 def put(cluster, number):
@@ -51,8 +53,8 @@ def least_free_bytes(cluster):
     ("member_count", "early_count", "late_count"),
     [
         pytest.param(7, 60, 300, id="short-7", marks=pytest.mark.slow),
-        pytest.param(5, 1000, 10_000, id="long-5", marks=pytest.mark.soak),
-        pytest.param(7, 1000, 10_000, id="long-7", marks=pytest.mark.soak),
+        pytest.param(5, *SOAK_PUT_COUNTS, id="long-5", marks=pytest.mark.soak),
+        pytest.param(7, *SOAK_PUT_COUNTS, id="long-7", marks=pytest.mark.soak),
     ],
 )
 def test_the_free_heap_stays(built, micropython, tmp_path, member_count, early_count, late_count):

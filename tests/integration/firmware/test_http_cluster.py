@@ -9,6 +9,7 @@ import pytest
 from raftpi.client import Client
 from tests.integration.firmware.http_rig import PROMPT, Device, cluster_with_gateways, running
 from tests.project.docs.blocks import blocks
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -99,7 +100,9 @@ def test_a_refusal_names_its_cause(device, gateways, store):
     assert device("watch.wait().text") == "small"
 
 
-@pytest.mark.parametrize("round_count", [30, pytest.param(2500, marks=pytest.mark.soak)])
+@pytest.mark.parametrize(
+    "round_count", [30, pytest.param(soak_size(500, full=2500), marks=pytest.mark.soak)]
+)
 def test_many_calls_leave_no_socket_and_use_no_memory(device, gateways, round_count):
     connect(device, gateways)
     device.run("watch = client.watch_key('n')")

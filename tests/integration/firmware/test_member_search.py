@@ -7,22 +7,22 @@ import pytest
 
 from firmware.device import founding, link, member, replica, store
 from tests.integration.firmware.simulation import search
-from tests.support.soak import soak_except
+from tests.support.soak import soak_except, soak_size
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
 def test_random_faults_break_no_promise(tmp_path, seed):
     assert search(tmp_path, seed).history
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", soak_except([2, 3], range(2, 15)))
+@pytest.mark.parametrize("seed", soak_except([2], range(2, 15)))
 def test_more_seeds(tmp_path, seed):
     search(tmp_path, seed)
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("first_seed", range(100, 500, 10))
+@pytest.mark.parametrize("first_seed", range(100, soak_size(110, full=500), 10))
 def test_long_runs(tmp_path, first_seed):
     for seed in range(first_seed, first_seed + 10):
         print("seed", seed)

@@ -70,11 +70,13 @@ def modules():
     return lowered_modules(ROOT, (DEVICE,))
 
 
+@pytest.mark.slow
 def test_twenty_seeds_give_the_same_decisions(compared):
     difference, _ = compared
     assert not difference, difference
 
 
+@pytest.mark.slow
 def test_the_scenario_reaches_every_function_and_nearly_every_line(compared, modules):
     measured = coverage.Coverage(data_file=compared[1], config_file=False)
     measured.load()

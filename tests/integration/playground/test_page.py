@@ -23,7 +23,7 @@ from tests.integration.playground.visitor import (
     headline,
     kill_leader,
 )
-from tests.support.soak import soak_except
+from tests.support.soak import soak_except, soak_size
 
 # A busy machine elects leaders again and again, for the timeouts are those of a wired network.
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
@@ -228,7 +228,7 @@ def test_it_starts_without_the_snapshot(visit: Visit, server: StaticServer) -> N
     expect_leader(visit().page, timeout_ms=60_000)  # it has to compile all modules
 
 
-@pytest.mark.parametrize("seed_count", soak_except([4], [4, 20]))
+@pytest.mark.parametrize("seed_count", soak_except([4], [4, soak_size(8, full=20)]))
 def test_simulated_runs_are_the_same_as_with_cpython(
     visit: Visit, server: StaticServer, seed_count: int
 ) -> None:

@@ -6,10 +6,11 @@ import pytest
 
 from tests.integration.playground.conftest import SITE, StaticServer
 from tests.integration.playground.visitor import Visitor, expect_healthy
+from tests.support.soak import soak_except, soak_size
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
-ROUND_COUNTS = (5, pytest.param(25, marks=pytest.mark.soak))
+SOAK_ROUND_COUNT = soak_size(10, full=25)
 CLIENT_COUNT = 8
 # Returns how many writes were confirmed, and how many of them are missing.
 CRASH_ALL = """
@@ -60,20 +61,20 @@ def crash_all(visit: Callable[..., Visitor], rounds: int) -> tuple[int, int]:
     return confirmed, lost
 
 
-@pytest.mark.parametrize("rounds", ROUND_COUNTS)
+@pytest.mark.parametrize("rounds", soak_except([5], [5, SOAK_ROUND_COUNT]))
 def test_nothing_confirmed_is_lost(visit: Callable[..., Visitor], rounds: int) -> None:
     confirmed, lost = crash_all(visit, rounds)
     assert confirmed >= 10 * rounds
     assert lost == 0
 
 
-@pytest.mark.parametrize("rounds", ROUND_COUNTS)
+@pytest.mark.soak
 def test_an_answer_before_the_transaction_has_ended_is_noticed(
-    visit: Callable[..., Visitor], server: StaticServer, rounds: int
+    visit: Callable[..., Visitor], server: StaticServer
 ) -> None:
     """Otherwise the test above would find nothing."""
     (path,) = SITE.glob("*/page-storage.js")
     before, after = path.read_text().split(STORE)
     server.replacements[path.name] = f"{before}{STORE_TOO_LATE}{after}".encode()
-    _, lost = crash_all(visit, rounds)
+    _, lost = crash_all(visit, SOAK_ROUND_COUNT)
     assert lost > 0

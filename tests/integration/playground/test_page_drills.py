@@ -10,7 +10,8 @@ from tests.integration.playground.visitor import Visitor, expect_healthy
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
 # The others need the same functions of a worker: a crash, faults of messages, faults of the disk.
-QUICK = ("kill-leader", "lossy-network", "full-disk")
+# test_gateway_worker.py has the crash.
+QUICK = ("lossy-network", "full-disk")
 DRILLS = [
     pytest.param(kind.name, marks=[] if kind.name in QUICK else pytest.mark.soak)
     for kind in CATALOGUE

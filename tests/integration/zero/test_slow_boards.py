@@ -6,7 +6,7 @@ The durations of the steps are printed, but not checked: every wait is for a con
 import random
 import time
 from contextlib import ExitStack, closing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -21,6 +21,7 @@ from tests.integration.zero.board import STALL_TEXT
 from tests.integration.zero.cluster import BOARDS, COMPUTER, LINKS, PI_4, ZEROS, ZeroCluster
 from tests.integration.zero.programs import Programs
 from tests.integration.zero.watchdog import unit_limit_s
+from tests.support.soak import soak_size
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.root
@@ -48,8 +49,11 @@ SHORT = Size(
     # With less data, the new card gets a snapshot only if the log is cut earlier too.
     settings="[storage]\nsegment_bytes = 2359296\nsnapshot_log_bytes = 1048576\n",
 )
-# 30 MB of keys and values.
-LONG = Size(file_count=255, transaction_count=450, success_count=40, wait_limit_s=600)
+LONG = soak_size(
+    replace(SHORT, file_count=60, transaction_count=120, success_count=10, wait_limit_s=600),
+    # 30 MB of keys and values.
+    full=Size(file_count=255, transaction_count=450, success_count=40, wait_limit_s=600),
+)
 
 
 class Scenario:

@@ -139,6 +139,7 @@ def as_program(code):
     return f"import raftpi.client\nclient = raftpi.client.Client()\n{code}"
 
 
+@pytest.mark.slow
 def test_the_types_of_all_blocks_are_right(tmp_path) -> None:
     # The mistake shows that mypy sees the types of the client.
     for name, code in (BLOCKS | {"mistake": 'client.get("key").text'}).items():

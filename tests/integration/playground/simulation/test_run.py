@@ -11,7 +11,7 @@ from playground.python.simulation.actions import USAGE, ActionError
 from playground.python.simulation.run import LiveRun, Setup
 from raftpi.raft.state import Limits
 from tests.support.recording_reader import final_state
-from tests.support.soak import soak_except
+from tests.support.soak import soak_except, soak_size
 
 
 def random_action(rng, run):
@@ -61,7 +61,7 @@ def test_random_actions_are_safe_and_give_the_same_run_again(seed):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("seed", range(4, 200))
+@pytest.mark.parametrize("seed", range(4, soak_size(10, full=200)))
 def test_many_random_actions_are_safe_and_give_the_same_run_again(seed):
     check_random_run(seed, 250)
 
