@@ -18,6 +18,7 @@ DISK_FULL = "disk full"  # the start of "disk full on pi2"
 # Parts of the `reason` of a `RejectedReply`.
 NOT_ANNOUNCED = "was heard of"  # a new node has not announced itself yet; it does so every second
 ALREADY_MEMBER = "is a member already"  # the status of a new leader may not show that yet
+WRITES_WOULD_STOP = "writes would stop"  # also while a voter applies its log after a restart
 DATA_LIMIT = "the data would exceed the memory limit"
 # What 0.1.0 with feature level 1 answers to a later command. It looks at the first fields before it
 # looks at the code.

@@ -10,6 +10,7 @@ of a silence that it has reported.
 
 from collections.abc import Sequence
 
+from raftpi.formats.fixed_texts import WRITES_WOULD_STOP
 from raftpi.node import events
 from raftpi.node.events import NodeEvent
 from raftpi.node.members import PeerLiveness
@@ -178,7 +179,7 @@ def why_writes_would_stop(
     if not failed or len(working) >= needed_count:
         return ""
     return (
-        f"writes would stop. {needed_count} of the {len(voters)} voters after this change must "
+        f"{WRITES_WOULD_STOP}. {needed_count} of the {len(voters)} voters after this change must "
         f"work, but {' and '.join(failed)} {'does' if len(failed) == 1 else 'do'} not answer or "
         "cannot store data. Repair or remove what has failed first, or wait for a board that has "
         "just started; see `raftpi status`. --force (in Python: force=True) makes the change anyway"

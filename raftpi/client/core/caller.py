@@ -24,7 +24,6 @@ from raftpi.client.core.streams import Streams
 from raftpi.errors import ProtocolError, UsageError
 from raftpi.frozen import frozen_dataclass
 from raftpi.transport.client_protocol import (
-    DiscoverReply,
     DiscoverRequest,
     Reply,
     Request,
@@ -147,11 +146,11 @@ class Caller(ABC):
         """Return whether a connection may end soon, because it leads to a replaced board."""
         return False
 
-    def follow_members(self, replies: Iterable[tuple[str, Reply | None]] = ()) -> None:
-        """Learn the members from these replies, and ask the nodes of `KnownNodes.take_due`."""
-        for endpoint, reply in replies:
-            if isinstance(reply, DiscoverReply):
-                self.nodes.learn(endpoint, reply)
+    def follow_members(self) -> None:
+        """Ask the nodes of `KnownNodes.take_due`.
+
+        Do this before another request, so that the answers arrive before the call ends.
+        """
         for endpoint in self.nodes.take_due(self.now_us()):
             self.send(endpoint, DiscoverRequest(request_id=self.next_id()), self.now_us())
 

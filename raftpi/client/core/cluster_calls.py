@@ -5,7 +5,7 @@ answers, and do not wait long for the others. The functions are calls as `caller
 They raise the exceptions that `Client` documents.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 
@@ -24,6 +24,7 @@ from raftpi.client.core.turns import WAITING_PERCENT
 from raftpi.command import Delete, Get, Stamp, pack_command
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import ProtocolError, Refused, Timeout, Unavailable, UsageError
+from raftpi.formats.fixed_texts import WRITES_WOULD_STOP
 from raftpi.status import EntryTimes, NodeStatus, Offline, unpack_status, unpack_times
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
@@ -51,7 +52,7 @@ MORE_ANSWERS_US = 500_000
 # because its network may be much slower than that of the first.
 HEARD_US = 1_500_000
 PAUSE_POLL_US = 20_000
-TRANSFER_POLL_US = 100_000
+UNFIT_POLL_US = 100_000
 
 
 def survey(
@@ -237,47 +238,67 @@ def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[N
     """
     if node is not None:
         timeout_us = yield from _time_left_after_looking(caller, node, timeout_us)
-    until_us = caller.deadline_us(timeout_us)
-    last_us = caller.deadline_us(timeout_us * WAITING_PERCENT // 100)
-    while True:
-        try:
-            yield from caller.ask_leader(TransferCall(node, caller.nodes), timeout_us)
-            break
-        except Refused as refusal:
-            if not (yield from _wait_for_target(caller, node, str(refusal), last_us)):
-                raise
-        timeout_us = max(0, until_us - caller.now_us())
 
+    def can_succeed(working: Collection[NodeStatus], full: Collection[int]) -> bool:
+        if node is not None:
+            return caller.nodes.resolve(node) not in full
+        return any(one.role != "leader" and one.standing == "voter" for one in working)
 
-def _wait_for_target(
-    caller: Caller, node: int | str | None, refusal: str, last_us: int
-) -> Steps[bool]:
-    """Pause after a refused transfer. Return False if that cannot help, or it is `last_us`."""
-    # Not above: other calls do not need the algorithm, whose import takes long on a Zero.
-    from raftpi.raft.leadership_transfer import NO_TARGET, UNFIT_TARGET
-
-    if not refusal.endswith((NO_TARGET, UNFIT_TARGET)) or caller.now_us() >= last_us:
-        return False
-    next_us = min(last_us, caller.deadline_us(TRANSFER_POLL_US))
-    statuses = yield from status(caller, last_us - caller.now_us())
-    full = {one.id for one in statuses if one.condition == "disk_full"}
-    if node is None:
-        targets = {one.id for one in statuses if one.role != "leader" and one.standing == "voter"}
-    else:
-        targets = {caller.nodes.resolve(node)}
-    if targets <= full:
-        return False
-    while caller.now_us() < next_us and not caller.is_closing():
-        yield next_us
-    return True
+    yield from _ask_until_fit(caller, TransferCall(node, caller.nodes), can_succeed, timeout_us)
 
 
 def change_members(
     caller: Caller, verb: str, node: int | str, force: bool, timeout_us: int
 ) -> Steps[None]:
-    """Change the membership of one node."""
+    """Change the membership of one node. Wait for voters that only need time."""
     timeout_us = yield from _time_left_after_looking(caller, node, timeout_us)
-    yield from caller.ask_leader(MembershipCall(verb, node, caller.nodes, force=force), timeout_us)
+
+    def can_succeed(working: Collection[NodeStatus], _: Collection[int]) -> bool:
+        voters = {peer.id for one in working for peer in one.peers if peer.voter}
+        voters |= {one.id for one in working if one.standing == "voter"}
+        changed = {caller.nodes.resolve(node)}
+        voters = voters | changed if verb == "promote" else voters - changed
+        return 2 * sum(one.id in voters for one in working) > len(voters)
+
+    call = MembershipCall(verb, node, caller.nodes, force=force)
+    yield from _ask_until_fit(caller, call, can_succeed, timeout_us)
+
+
+def _ask_until_fit(
+    caller: Caller,
+    call: TransferCall | MembershipCall,
+    can_succeed: Callable[[Collection[NodeStatus], Collection[int]], bool],
+    timeout_us: int,
+) -> Steps[None]:
+    """Repeat a call while the leader refuses it because of nodes that may only need time.
+
+    A leader cannot tell a node that still applies its log from one with a full disk, but the nodes
+    can. `can_succeed` gets the statuses of those with free space, and the ids of those without.
+    """
+    # Not above: other calls do not need the algorithm, whose import takes long on a Zero.
+    from raftpi.raft.leadership_transfer import NO_TARGET, UNFIT_TARGET
+
+    until_us = caller.deadline_us(timeout_us)
+    last_us = caller.deadline_us(timeout_us * WAITING_PERCENT // 100)
+    while True:
+        began_us = caller.now_us()
+        try:
+            yield from caller.ask_leader(call, timeout_us)
+            break
+        except Refused as refusal:
+            # The last attempt needs time for its answer, or its outcome would be unknown.
+            left_us = last_us - caller.now_us() - (caller.now_us() - began_us)
+            texts = (NO_TARGET, UNFIT_TARGET, WRITES_WOULD_STOP)
+            if left_us <= 0 or not any(text in str(refusal) for text in texts):
+                raise
+            next_us = caller.deadline_us(min(left_us, UNFIT_POLL_US))
+            statuses = yield from status(caller, left_us)
+            full = {one.id for one in statuses if one.condition == "disk_full"}
+            if not can_succeed([one for one in statuses if one.id not in full], full):
+                raise
+        while caller.now_us() < next_us and not caller.is_closing():
+            yield next_us
+        timeout_us = max(0, until_us - caller.now_us())
 
 
 def _time_left_after_looking(caller: Caller, node: int | str, timeout_us: int) -> Steps[int]:

@@ -13,7 +13,7 @@ from raftpi.formats.endpoint import connect_endpoint
 from raftpi.frozen import frozen_dataclass
 from raftpi.transport.client_protocol import DiscoverReply, NotLeaderReply, Reply, SuccessReply
 
-# While a cluster has one member, a client asks it at most this often whether there are more.
+# While a cluster has one member, a caller asks it at most this often whether there are more.
 MEMBERS_PERIOD_US = 500_000
 # Why a node is treated as one that does not answer.
 EARLIER_CLUSTER = (
@@ -48,7 +48,7 @@ class LatestCluster:
         """Take further nodes from `added`. For it and `loaded`, see added_nodes.py."""
         self.loaded = loaded
         self.reported: Mapping[int, str] = {}
-        self.members_due_us = 0  # see `KnownNodes.take_due`
+        self.idle_question_us = 0  # when any idle watch may next call `Caller.follow_members`
         self._added = added
         self._number = 0
 
@@ -88,6 +88,7 @@ class KnownNodes:
         self.members: dict[int, Address] = {}
         self.leader = 0
         self.newcomers: list[str] = []
+        self.members_due_us = 0
         self._last_leader = self._commit_index = 0
         self._answered: dict[int, str] = {}
         self._silent: list[str] = []
@@ -126,12 +127,12 @@ class KnownNodes:
         before it stops, and a new member is asked once, which makes the connection fetch its key.
         """
         endpoints, self.newcomers = self.newcomers, []
-        latest = self.latest
-        members = self.members or latest.reported
-        if len(members) == 1 and now_us >= latest.members_due_us:
-            if latest.members_due_us:  # the first time, the members were learned just before
-                endpoints += [self.endpoint_of(one) or latest.reported[one] for one in members]
-            latest.members_due_us = now_us + MEMBERS_PERIOD_US
+        reported = self.latest.reported
+        members = self.members or reported
+        if len(members) == 1 and now_us >= self.members_due_us:
+            if self.members_due_us:  # the first time, the members were learned just before
+                endpoints += [self.endpoint_of(one) or reported[one] for one in members]
+            self.members_due_us = now_us + MEMBERS_PERIOD_US
         return endpoints
 
     def set_leader(self, node_id: int) -> None:

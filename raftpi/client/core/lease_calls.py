@@ -415,7 +415,8 @@ def _take_answer(
 ) -> None:
     trust = sent.pop(reply.request_id, None)
     if isinstance(reply, DiscoverReply):
-        caller.follow_members([(endpoint, reply)])
+        caller.nodes.learn(endpoint, reply)
+        caller.follow_members()
     elif trust is not None and isinstance(reply, SuccessReply):
         trust.renewal_confirmed(reply.request_id, caller.now_us())
         leases.leader = endpoint
@@ -509,7 +510,7 @@ def acquire(
     until_us, answer_us = caller.deadline_us(wait_us), caller.deadline_us(timeout_us)
     readable = name.decode(errors="backslashreplace")
     taken = f"somebody else holds the lock {readable}"
-    if wait_us == 0 and (yield from _is_taken(caller, name, answer_us)):
+    if wait_us == 0 and (yield from _is_taken(caller, name, timeout_us)):
         raise LockTaken(taken)
     while True:
         trust = leases.reuse(ttl_us, caller.now_us())
@@ -545,13 +546,12 @@ def acquire(
         answer_us = max(answer_us, until_us)
 
 
-def _is_taken(caller: Caller, name: bytes, until_us: int) -> Steps[bool]:
+def _is_taken(caller: Caller, name: bytes, timeout_us: int) -> Steps[bool]:
     """Return True if the lock has a holder. Unlike a request for it, this writes no log entry."""
     try:
-        locks = yield from read_locks(caller, name, until_us - caller.now_us(), exact=True)
-    except (Refused, Timeout):
-        if caller.now_us() >= until_us:
-            raise
+        # On a slow link, most of the time must be left for the request.
+        locks = yield from read_locks(caller, name, timeout_us // 4, exact=True)
+    except (Refused, Timeout, Unavailable):
         return False  # the request decides, and names the better reason
     return any(lock.token for lock in locks)
 

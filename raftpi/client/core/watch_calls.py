@@ -13,6 +13,7 @@ from operator import attrgetter
 
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.debugging import debug
+from raftpi.client.core.known_nodes import MEMBERS_PERIOD_US
 from raftpi.client.core.retries import ReadCall, checked, refusal_of
 from raftpi.client.core.streams import Stream
 from raftpi.command import Get
@@ -243,6 +244,7 @@ def _wait(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Step
     """Let the node wait for changes until `end_us`, and wait for its answer until `until_us`."""
     state.end_stream()
     caller.end_streams()
+    caller.follow_members()
     now_us = caller.now_us()
     left_us = end_us - now_us
     wait_us = min(left_us - MARGIN_US if left_us > 2 * MARGIN_US else left_us, state.wait_us)
@@ -284,9 +286,14 @@ def _replies(
     caller: Caller, until_us: int, is_over: Callable[[], bool]
 ) -> Steps[list[tuple[str, Reply | None]]]:
     """Return `Caller.replies`. Meanwhile, learn of the nodes that could continue the watch."""
-    caller.follow_members()
-    replies = yield from caller.replies(until_us, is_over)
-    caller.follow_members(replies)
+    replies, latest = (yield from caller.replies(until_us, is_over)), caller.nodes.latest
+    for endpoint, reply in replies:
+        if isinstance(reply, DiscoverReply):
+            caller.nodes.learn(endpoint, reply)
+    is_idle = not replies and not is_over()
+    if caller.nodes.newcomers or (is_idle and caller.now_us() >= latest.idle_question_us):
+        latest.idle_question_us = caller.deadline_us(MEMBERS_PERIOD_US)
+        caller.follow_members()
     return replies
 
 

@@ -147,14 +147,14 @@ class AddressFinder:
         """
         here = address_in(present.address)
         told = [one for host, one in reported if self._has_keys and host == search.host]
-        if not search.host or set(told) == {here}:
+        if not search.host or here in told:
             return ""
         if not told or search.waited_ms:
             self.look_up(search, now_us)
         resolved = self._resolved.get(search.host, ())
         for address in (*told, *(() if here in resolved else resolved)):
             numeric = with_address(search.endpoint, address)
-            if address != here and numeric not in search.waited_ms:
+            if numeric not in search.waited_ms:
                 search.waited_ms[numeric] = CLIENT_CONNECT_MS
                 return numeric
         return ""

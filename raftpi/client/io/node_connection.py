@@ -54,11 +54,14 @@ class NodeConnection:
 
     @property
     def is_isolated(self) -> bool:
-        """Whether the node has last known no leader and no majority, unlike in an election."""
+        """Whether the node has last known no leader and no majority, unlike in an election.
+
+        A new board without data does not count: the others may not know of it yet.
+        """
         reply = self.discovery
-        if reply is None or reply.leader:
+        if reply is None or reply.leader or not reply.voter_count:
             return False
-        return reply.alive_count <= max(1, reply.voter_count // 2)
+        return reply.alive_count <= reply.voter_count // 2
 
     def connect(self, attempt: Attempt, key: ClientKey | None) -> None:
         """Make this attempt. Raises zmq.ZMQError if the address is not valid."""

@@ -21,6 +21,7 @@ def test_the_texts_are_those_of_the_releases():
         "LOST_MEMORY": "lost memory",
         "DISK_FULL": "disk full",
         "NOT_ANNOUNCED": "was heard of",
+        "WRITES_WOULD_STOP": "writes would stop",
         "DATA_LIMIT": "the data would exceed the memory limit",
         "NOT_UNDERSTOOD": ("unknown command code", "malformed command"),
         "UNKNOWN_QUERY": "unknown query code",

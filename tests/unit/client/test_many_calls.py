@@ -16,6 +16,7 @@ from raftpi.command import Put
 from raftpi.errors import RaftpiError, Unavailable
 from raftpi.transport.client_protocol import CommandRequest, QueryRequest
 from tests.support.clocks import suspend
+from tests.support.fake_node import SILENCE
 from tests.support.waiting import wait_until
 from tests.unit.client.harness import redirect
 from tests.unit.client.open_sockets import sockets_of
@@ -229,6 +230,12 @@ def test_trying_a_taken_lock_writes_nothing(cluster, client, own):
         assert cluster.index == index
         assert client.lock("heat").acquire(blocking=False)
     assert client.lock("heater").acquire(blocking=False)
+
+
+def test_trying_a_lock_leaves_time_for_the_request(cluster, make_client):
+    cluster.nodes[1].script = lambda _, one: SILENCE if isinstance(one, QueryRequest) else None
+    with make_client(cluster.endpoints, timeout_s=3) as client:
+        assert client.lock("heater").acquire(blocking=False)
 
 
 def test_no_free_descriptor_is_an_error_of_raftpi(own, monkeypatch):

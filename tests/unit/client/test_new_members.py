@@ -18,7 +18,7 @@ def knowing(member_count):
 def later_call(nodes):
     """Return a call that begins one period after the first."""
     assert CallHarness(write(), nodes=nodes).asked(DiscoverRequest) == []
-    nodes.latest.members_due_us -= MEMBERS_PERIOD_US
+    nodes.members_due_us -= MEMBERS_PERIOD_US
     return CallHarness(write(), nodes=nodes)
 
 
@@ -42,3 +42,10 @@ def test_several_members_cost_no_questions():
 
 def test_a_new_connection_knows_the_members_that_another_has_learned():
     assert KnownNodes([at(1)], knowing(3).latest).endpoints() == [at(1), at(2), at(3)]
+
+
+def test_a_caller_whose_answers_come_too_late_keeps_no_other_from_asking():
+    writer = knowing(1)
+    watch = KnownNodes([at(1)], writer.latest)
+    for now_us, expected in ((1, []), (1 + MEMBERS_PERIOD_US, [at(1)])):
+        assert watch.take_due(now_us) == writer.take_due(now_us) == expected

@@ -4,7 +4,10 @@ from contextlib import ExitStack, closing
 from dataclasses import replace
 
 import pytest
+import zmq
 
+from raftpi.client.io.attempts import AddressFinder, Attempt, Search
+from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.client_protocol import DiscoverReply, TrustRequest
 from raftpi.transport.keys import format_trust, write_trust
 from tests.support.fake_node import FakeCluster, FakeNode
@@ -41,7 +44,9 @@ def names(monkeypatch):
         yield server
 
 
-def start_old(stack, cluster, key=None, *, new_host="pi2", old_host="pi2", reported=NEW):
+def start_old(
+    stack, cluster, key=None, *, new_host="pi2", old_host="pi2", reported=NEW, voter_count=3
+):
     """Start the old board at the port of the new one. Return the endpoints that it knows."""
     former = stack.enter_context(closing(FakeCluster(0)))
     former.leader, former.alive_count, former.index = 0, 1, 5
@@ -50,7 +55,7 @@ def start_old(stack, cluster, key=None, *, new_host="pi2", old_host="pi2", repor
     members = {i: node.endpoint for i, node in cluster.nodes.items()}
     old._router.bind(members[2].replace(NEW, OLD))
     old_members = {**members, 2: members[2].replace(NEW, old_host)}
-    tell(old, old_members, voter_count=3)
+    tell(old, old_members, voter_count=voter_count)
     old.start()
     members[2] = members[2].replace(NEW, new_host)
     for node in cluster.nodes.values():
@@ -58,10 +63,10 @@ def start_old(stack, cluster, key=None, *, new_host="pi2", old_host="pi2", repor
     return old_members
 
 
-def with_keys(stack, directory, *, has_new_key=True, reported=NEW):
+def with_keys(stack, directory, *, has_new_key=True, **options):
     boards = stack.enter_context(closing(Boards(directory)))
     key = boards.old if has_new_key else boards.keys[2]
-    client = start_old(stack, boards, key, reported=reported)[2]
+    client = start_old(stack, boards, key, **options)[2]
     boards.trust = replace(boards.trust, nodes=boards.with_pi2(client=client))
     boards.trusted_text = format_trust(boards.trust)
     write_trust(boards.trust_file, replace(boards.trust, nodes=boards.with_pi2(public=key.public)))
@@ -104,6 +109,22 @@ def test_an_isolated_board_stays_if_nothing_answers_elsewhere(stack, names, tmp_
     with make_client(key=boards.key_file) as client:
         assert [one.commit_index for one in client.survey(others_s=5)] == [10, 5, 10]
     assert boards.nodes[1].asked(TrustRequest) == 0
+
+
+def test_the_key_of_a_board_that_has_not_joined_yet_is_kept(stack, names, tmp_path, make_client):
+    boards = with_keys(stack, tmp_path, voter_count=0)
+    before = boards.saved_trust()
+    with make_client(key=boards.key_file) as client:
+        roles(client)
+    assert boards.saved_trust() == before
+
+
+def test_an_address_stays_if_any_node_confirms_it(names):
+    finder = AddressFinder(zmq.Poller(), AddressHints())
+    search, present = Search("tcp://pi2:1", 0), Attempt(f"tcp://{OLD}:1")
+    assert finder.other_address(search, present, [("pi2", NEW), ("pi2", OLD)], 0) == ""
+    assert finder.other_address(search, present, [("pi2", NEW)], 0) == f"tcp://{NEW}:1"
+    assert names.asked == []
 
 
 def test_without_keys_the_name_decides(stack, names, cluster, make_client):

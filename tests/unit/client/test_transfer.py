@@ -1,20 +1,21 @@
-"""`transfer` waits for a target that only needs time."""
+"""`transfer` and `change_members` wait for a node that only needs time."""
 
 from dataclasses import replace
 
 import pytest
 
 from raftpi.errors import Refused
-from raftpi.transport.client_protocol import RejectedReply, TransferRequest
+from raftpi.status import PeerStatus
+from raftpi.transport.client_protocol import MembershipRequest, RejectedReply, TransferRequest
 
 # As nodes of 0.4.0 send them.
 UNFIT = "no transfer: the target still applies its log, or its disk is slow or full"
 NOBODY = "no transfer: no other healthy voter has answered recently"
 
 
-def refuse(cluster, reason, count):
+def refuse(cluster, reason, count, kind=TransferRequest):
     def script(node, request):
-        is_refused = isinstance(request, TransferRequest) and node.asked(TransferRequest) <= count
+        is_refused = isinstance(request, kind) and node.asked(kind) <= count
         return RejectedReply(request_id=request.request_id, reason=reason) if is_refused else None
 
     cluster.nodes[1].script = script
@@ -44,3 +45,17 @@ def test_it_does_not_wait_if_time_cannot_help(cluster, client, target, reason):
     refuse(cluster, reason, 1)
     with pytest.raises(Refused, match=reason):
         client.transfer(target)
+
+
+def test_a_removal_waits_only_if_a_majority_would_work_afterwards(cluster, client):
+    full = replace(cluster.nodes[2]._status(), condition="disk_full")
+    peer = PeerStatus(
+        id=2, name="pi2", replica_id=2, voter=True, heard_us_ago=0, match_index=0, delay_us=0
+    )
+    leader = replace(cluster.nodes[1]._status(), peers=(peer,))
+    cluster.nodes[1]._status, cluster.nodes[2]._status = lambda: leader, lambda: full
+    refuse(cluster, "no change: writes would stop. 2 of the 2 voters", 2, MembershipRequest)
+    with pytest.raises(Refused):
+        client.change_members("remove", 3)
+    client.change_members("remove", 2)
+    assert cluster.nodes[1].asked(MembershipRequest) == 3
