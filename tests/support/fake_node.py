@@ -1,7 +1,9 @@
 """Scripted nodes on real sockets. They have the real state machine, but no Raft."""
 
+import socket
 import threading
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import replace
 
 import zmq
@@ -78,6 +80,7 @@ class FakeCluster:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.keys = {i: make_key_pair() for i in range(1, count + 1)} if has_keys else {}
         self.trusted_text = ""
+        self.ports = ExitStack()
         self.nodes = {i: FakeNode(self, i) for i in range(1, count + 1)}
         for node in self.nodes.values():
             node.start()
@@ -138,6 +141,7 @@ class FakeCluster:
     def close(self) -> None:
         for node in self.nodes.values():
             node.stop()
+        self.ports.close()
         self.context.term()
 
 
@@ -157,7 +161,11 @@ class FakeNode:
         if cluster.keys:
             self._router.setsockopt(zmq.CURVE_SERVER, 1)
             self._router.setsockopt_string(zmq.CURVE_SECRETKEY, cluster.keys[node_id].secret)
-        self._router.bind("tcp://127.0.0.1:*")
+        # Keeps the port after `stop`. Otherwise a node of another test could answer there.
+        reserved = cluster.ports.enter_context(socket.socket())
+        reserved.bind(("127.0.0.1", 0))
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._router.bind(f"tcp://127.0.0.1:{reserved.getsockname()[1]}")
         self.endpoint = self._router.getsockopt_string(zmq.LAST_ENDPOINT)
         self._stopping = threading.Event()
         address = f"inproc://stop-{id(self)}"

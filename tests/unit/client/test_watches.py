@@ -251,13 +251,12 @@ def test_a_watch_is_not_stale_while_one_node_has_contact_to_a_leader(
     assert watch.wait(1.5) is None
 
 
-def test_without_any_node_the_watch_is_stale(make_client: MakeClient) -> None:
-    cluster = FakeCluster()
-    with make_client(cluster.endpoints) as client:
-        watch = client.watch("k")
-        cluster.close()
-        assert next(iter(watch)).is_stale
-        assert watch.wait(0.2) is None
+def test_without_any_node_the_watch_is_stale(cluster: FakeCluster, client: Client) -> None:
+    watch = client.watch("k")
+    for node in cluster.nodes.values():
+        node.stop()
+    assert next(iter(watch)).is_stale
+    assert watch.wait(0.2) is None
 
 
 def test_nodes_of_an_older_release_are_named(cluster: FakeCluster, client: Client) -> None:
