@@ -10,12 +10,14 @@ from tests.integration.compatibility.samples import CODECS, SAMPLES
 from tests.integration.compatibility.versions import RELEASES, recorded
 
 RELEASED = {commit: recorded(commit, "bytes") for commit in RELEASES}
-NAMES = [
-    (commit, kind, name)
-    for commit, kinds in RELEASED.items()
+# Bytes that several releases share are checked once.
+COMMITS = {
+    (kind, name, data): commit
+    for commit, kinds in reversed(RELEASED.items())
     for kind, samples in kinds.items()
-    for name in samples
-]
+    for name, data in samples.items()
+}
+NAMES = [(commit, kind, name) for (kind, name, _), commit in COMMITS.items()]
 
 
 @pytest.mark.parametrize(("commit", "kind", "name"), NAMES)

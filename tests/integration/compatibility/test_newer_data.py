@@ -81,7 +81,11 @@ def write_log(directory: Path, batches: list[list[LogEntry]]) -> State:
 
 
 @pytest.mark.parametrize(
-    ("name", "is_torn"), [*((name, False) for name in LOGS), ("in the middle", True)]
+    ("name", "is_torn"),
+    [
+        *(pytest.param(name, False, marks=pytest.mark.soak) for name in LOGS),
+        ("in the middle", True),
+    ],
 )
 def test_a_node_refuses_the_log_and_changes_nothing(
     release: Version, tmp_path: Path, name: str, is_torn: bool

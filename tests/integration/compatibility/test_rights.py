@@ -8,7 +8,13 @@ import pytest
 from raftpi.client import Client
 from raftpi.errors import Unavailable
 from tests.integration.cluster.guarded import GuardedCluster
-from tests.integration.compatibility.versions import FIRST_RELEASE, RELEASES_OF_0_1, Version
+from tests.integration.compatibility.versions import (
+    FIRST_RELEASE,
+    RELEASES,
+    RELEASES_OF_0_1,
+    Version,
+)
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
@@ -39,6 +45,7 @@ def guarded(tmp_path: Path) -> Iterator[GuardedCluster]:
     cluster.stop()
 
 
+@pytest.mark.parametrize("commit", soak_except([FIRST_RELEASE, RELEASES[-1]], RELEASES))
 def test_a_client_of_the_release_works_with_rights(
     guarded: GuardedCluster, release: Version, commit: str
 ) -> None:
@@ -48,7 +55,7 @@ def test_a_client_of_the_release_works_with_rights(
     assert said.startswith("the key attic has no right to write 'out/k' (refused by pi")
 
 
-@pytest.mark.parametrize("commit", RELEASES_OF_0_1)
+@pytest.mark.parametrize("commit", soak_except(RELEASES_OF_0_1[-1:], RELEASES_OF_0_1))
 def test_a_node_of_the_release_refuses_a_key_with_rights(
     guarded: GuardedCluster, release: Version, monkeypatch: pytest.MonkeyPatch
 ) -> None:
