@@ -242,7 +242,9 @@ def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[N
     def can_succeed(working: Collection[NodeStatus], full: Collection[int]) -> bool:
         if node is not None:
             return caller.nodes.resolve(node) not in full
-        return any(one.role != "leader" and one.standing == "voter" for one in working)
+        # If the leader has changed meanwhile, another transfer could undo that.
+        leader, voters = caller.nodes.leader, [one for one in working if one.standing == "voter"]
+        return any(one.id != leader and one.leader in (0, leader) for one in voters)
 
     yield from _ask_until_fit(caller, TransferCall(node, caller.nodes), can_succeed, timeout_us)
 
@@ -287,17 +289,17 @@ def _ask_until_fit(
             break
         except Refused as refusal:
             # The last attempt needs time for its answer, or its outcome would be unknown.
-            left_us = last_us - caller.now_us() - (caller.now_us() - began_us)
+            end_us = last_us - (caller.now_us() - began_us)
             texts = (NO_TARGET, UNFIT_TARGET, WRITES_WOULD_STOP)
-            if left_us <= 0 or not any(text in str(refusal) for text in texts):
+            if caller.now_us() >= end_us or not any(text in str(refusal) for text in texts):
                 raise
-            next_us = caller.deadline_us(min(left_us, UNFIT_POLL_US))
-            statuses = yield from status(caller, left_us)
+            next_us = min(end_us, caller.deadline_us(UNFIT_POLL_US))
+            while caller.now_us() < next_us and not caller.is_closing():
+                yield next_us
+            statuses = yield from status(caller, max(0, end_us - caller.now_us()))
             full = {one.id for one in statuses if one.condition == "disk_full"}
             if not can_succeed([one for one in statuses if one.id not in full], full):
                 raise
-        while caller.now_us() < next_us and not caller.is_closing():
-            yield next_us
         timeout_us = max(0, until_us - caller.now_us())
 
 

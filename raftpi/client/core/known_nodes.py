@@ -89,22 +89,26 @@ class KnownNodes:
         self.leader = 0
         self.newcomers: list[str] = []
         self.members_due_us = 0
-        self._last_leader = self._commit_index = 0
+        self._last_leader = 0
+        # By node id: the endpoints that a node with a leader has last named, and those that nodes
+        # without one have named for themselves.
+        self._in_cluster: dict[int, str] = {}
+        self._without_leader: dict[int, str] = {}
         self._answered: dict[int, str] = {}
         self._silent: list[str] = []
 
     def learn(self, endpoint: str, discovery: DiscoverReply) -> None:
         """Record what the node at `endpoint` has reported, and that it answers."""
         reported = {node_id: client for node_id, _, client, _ in discovery.members}
+        sender = discovery.node_id
+        if discovery.leader:
+            self._in_cluster = reported
+            self._without_leader.pop(sender, None)
+        elif sender in reported:
+            self._without_leader[sender] = reported[sender]
+            if self._answered.get(sender, endpoint) in set(self._successors()) - {endpoint}:
+                return  # its successor answers too
         known = set(self.members)
-        moved = {i for i in known & reported.keys() if reported[i] != self.members[i].endpoint}
-        is_behind = not discovery.leader and discovery.commit_index < self._commit_index
-        if is_behind and discovery.node_id in moved:
-            return  # a board that was replaced, and still runs at the former endpoint
-        self._commit_index = max(self._commit_index, discovery.commit_index)
-        for node_id in moved:
-            if self._answered.get(node_id) == self.members[node_id].endpoint:
-                del self._answered[node_id]
         for node_id, name, member_endpoint, status in discovery.members:
             self.members[node_id] = Address(
                 node_id=node_id, name=name, endpoint=member_endpoint, status=status
@@ -119,6 +123,12 @@ class KnownNodes:
         self._answered[discovery.node_id] = endpoint
         if endpoint in self._silent:
             self._silent.remove(endpoint)
+
+    def _successors(self) -> list[str]:
+        """Return the endpoints of boards that may have replaced one which still answers."""
+        return [
+            one for i, one in self._in_cluster.items() if self._without_leader.get(i, one) != one
+        ]
 
     def take_due(self, now_us: int) -> list[str]:
         """Return whom to ask for the members, so that the client does not depend on a single node.
@@ -165,7 +175,7 @@ class KnownNodes:
         known = [self.endpoint_of(node_id) for node_id in self.members]
         known += [one for i, one in self.latest.endpoints().items() if i not in self.members]
         # Without duplicates: a member that answered at a given endpoint is known by that one.
-        all_endpoints = list(dict.fromkeys([*self.given, *known]))
+        all_endpoints = list(dict.fromkeys([*self.given, *known, *self._successors()]))
         answering = [endpoint for endpoint in all_endpoints if endpoint not in self._silent]
         return answering + [endpoint for endpoint in self._silent if endpoint in all_endpoints]
 

@@ -5,7 +5,7 @@ import inspect
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import copy_context
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -187,18 +187,18 @@ class ConnectionPool:
         arguments: Any = list(args)
         at = timeout_position(call)
 
-        def may_share(turn: Turn) -> bool:
-            given = (*args, *kwargs.values())
-            runs_program = any(callable(one) or isinstance(one, Iterator) for one in given)
+        def may_go_on(turn: Turn) -> bool:
+            may_share = not any(map(_may_run_code, (*args, *kwargs.values()))) and self._may_share()
             has_room = self._calls.is_among_first(turn, SHARED_CALL_COUNT)
-            return has_room and not runs_program and self._may_share()
+            return has_room and (may_share or _is_main_thread())
 
         timeout_us = arguments[at]
-        with self._turn(self._calls, b"", timeout_us, may_share) as turn:
+        with self._turn(self._calls, b"", timeout_us, may_go_on) as turn:
             arguments[at] = max(0, timeout_us - turn.waited_us)
-            if not turn.is_due and may_share(turn):
+            if turn.is_due or not may_go_on(turn):
+                self._calls.check(turn, timeout_us)
+            elif not _is_main_thread():  # which cannot share, and gets one more connection
                 return self._run_shared(lambda caller: call(caller, *arguments, **kwargs))
-            self._calls.check(turn, timeout_us)
             with self._connection() as caller:
                 return caller.run(call(caller, *arguments, **kwargs))
 
@@ -460,6 +460,17 @@ class ConnectionPool:
                 on_lost(loss)
 
         return report
+
+
+def _is_main_thread() -> bool:
+    return threading.get_ident() == threading.main_thread().ident
+
+
+def _may_run_code(argument: object) -> bool:
+    """Return whether an argument is a function or a lazy iterable of the program."""
+    return callable(argument) or (
+        isinstance(argument, Iterable) and not isinstance(argument, Sequence)
+    )
 
 
 def _start_thread(function: Callable[[T], None], argument: T) -> int:

@@ -11,7 +11,7 @@ from raftpi.client.core.lease_calls import _renew
 
 def learn(nodes, count):
     members = [(one, f"pi{one}", f"e{one}", "") for one in range(1, count + 1)]
-    nodes.learn("e1", Mock(node_id=1, commit_index=1, members=members))
+    nodes.learn("e1", Mock(node_id=1, members=members))
 
 
 @pytest.mark.parametrize("was_used", [False, True])

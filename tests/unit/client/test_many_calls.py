@@ -165,6 +165,9 @@ def test_calls_that_get_no_connection_share_one(cluster, own, threads):
         assert own._pool._multiplexer._idle[0].abandoned is own._pool._abandoned
         with_code = threads.submit(own.submit, Put("k", "x"), on_pending=print, timeout_s=0.1)
         assert "earlier calls" in str(with_code.exception())
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(threading, "main_thread", threading.current_thread)
+            assert own.list(timeout_s=4)[0].text == "w"
     finally:
         may_end.set()
 

@@ -49,3 +49,11 @@ def test_a_caller_whose_answers_come_too_late_keeps_no_other_from_asking():
     watch = KnownNodes([at(1)], writer.latest)
     for now_us, expected in ((1, []), (1 + MEMBERS_PERIOD_US, [at(1)])):
         assert watch.take_due(now_us) == writer.take_due(now_us) == expected
+
+
+def test_a_moved_node_is_asked_where_it_answers_although_others_name_its_former_endpoint():
+    nodes, members = knowing(3), (MEMBERS[0], (2, "pi2", at(9), ""), MEMBERS[2])
+    for leader in (0, 2):
+        nodes.learn(at(9), replace(CallHarness.discovery(0, 2, leader), members=members))
+        nodes.learn(at(3), CallHarness.discovery(0, 3, 1))
+        assert nodes.endpoint_of(2) == at(9)

@@ -59,3 +59,16 @@ def test_a_removal_waits_only_if_a_majority_would_work_afterwards(cluster, clien
         client.change_members("remove", 3)
     client.change_members("remove", 2)
     assert cluster.nodes[1].asked(MembershipRequest) == 3
+
+
+def test_a_leader_that_was_elected_meanwhile_is_not_asked_to_leave(cluster, client):
+    def script(node, request):
+        if not isinstance(request, TransferRequest):
+            return None
+        cluster.leader = 2
+        return RejectedReply(request_id=request.request_id, reason=NOBODY)
+
+    cluster.nodes[1].script = script
+    with pytest.raises(Refused):
+        client.transfer()
+    assert cluster.nodes[2].asked(TransferRequest) == 0
