@@ -121,7 +121,7 @@ CAUGHT: dict[str, str] = {
     "trusted_from_last_sending": "seed 45",
     "uncommitted_applied": "tests/unit/node/test_node_applies.py::test_entries_that_are_not_committed_are_not_applied",
     "uncommitted_ignored": "tests/unit/raft/test_doubt.py::test_the_leader_clears_the_doubt_with_an_entry_and_then_counts_the_replica_again",
-    "unheard_follower_keeps_watches": "seed 2",
+    "unheard_follower_keeps_watches": "seed 5",
     "unknown_outcome_denied": "seed 10",
     "vote_before_sync": "tests/unit/raft/test_election.py::test_a_vote_is_sent_only_after_it_is_durable",
     "vote_cleared": "seed 0",

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -29,21 +30,23 @@ TESTS = (
     "tests/unit/verification/sim/test_renewals.py",
     "tests/unit/verification/sim/test_reference_state.py",
 )
-# A seed takes one or two seconds with the correct code. One that takes this long never ends.
+# In processor time, which other programs do not use up. A seed takes one or two seconds with the
+# correct code. One that takes this long never ends.
 SEED_LIMIT_S = 20
-LIMIT_S = 600
+# A process that takes longer is an error, not a catch.
+LIMIT_S = 900
 NEVER_ENDS = "a run that never ends"
 # What Python raises if a mutant no longer fits the code. The place tells nothing: a call of a
 # wrapper with the wrong arguments fails in the caller. So a test must catch a bug by an assertion.
 MISFIT = re.compile(r"\b(Type|Attribute|Name|UnboundLocal|Import)Error\b.*|values to unpack.*")
-PROGRAM = f"""\
-import faulthandler, sys
+PROGRAM = """\
+import signal, sys
 from raftpi.verification.sim.run import run_seed
 from tests.correctness.mutants.catalogue import mutant_named
 mutant = mutant_named(sys.argv[1])
 mutant.infect()
 for seed in map(int, sys.argv[2].split(",")):
-    faulthandler.dump_traceback_later({SEED_LIMIT_S}, exit=True)
+    signal.setitimer(signal.ITIMER_PROF, float(sys.argv[3]))
     report = run_seed(seed, mutant.runs)
     if report.failed:
         print(seed, report.signature)
@@ -72,9 +75,9 @@ def hunt_with_seeds(name: str, seeds: Sequence[int]) -> Catch:
     """Run these seeds in a process with the bug until one finds a violation."""
     began_s = time.monotonic()
     listed = ",".join(map(str, seeds))
-    done = _run([sys.executable, "-c", PROGRAM, name, listed])
+    done = _run([sys.executable, "-c", PROGRAM, name, listed, str(SEED_LIMIT_S)])
     took_s = time.monotonic() - began_s
-    if "Timeout (" in done.stderr:
+    if done.returncode == -signal.SIGPROF:
         return Catch(by=NEVER_ENDS, signature="", seed_count=len(seeds), took_s=took_s)
     if done.returncode != 0:
         raise AssertionError(f"the hunt for {name} failed:\n{done.stderr[-3000:]}")

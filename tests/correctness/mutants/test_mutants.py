@@ -1,21 +1,20 @@
-"""Every known bug is found when it is put back; `make mutants` searches for all of them again.
+"""Every known bug is found when it is put back; `make mutants` searches for all of them again."""
 
-tests/unit/verification/sim/test_many_seeds.py shows that the correct code passes the same seeds.
-"""
-
-import os
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from raftpi.verification.sim.run import run_seed
 from tests.correctness.mutants import details, hunt, table
 from tests.correctness.mutants.catalogue import CATALOGUE
 from tests.correctness.mutants.caught import CAUGHT
-from tests.correctness.mutants.hunt import Catch, hunt_with_seeds, hunt_with_tests, seeds_for
+from tests.correctness.mutants.hunt import hunt_with_seeds, hunt_with_tests
 from tests.support.soak import soak_except
 
 SEED = "seed "
+# Each change of a node or of the client changes the runs, and only one run in fifty finds some of
+# the bugs. So this many seeds are tried if the stored one finds nothing.
+OTHER_SEED_COUNT = 400
 # Of each kind of bug, one that the simulator finds and one that a test finds.
 EXAMPLES = {(CATALOGUE[name].kind, by.startswith(SEED)): name for name, by in CAUGHT.items()}
 
@@ -30,35 +29,33 @@ def test_the_text_that_a_mutant_replaces_is_still_in_the_code(name: str) -> None
     assert details.changed_code(function, *texts).co_name == function.__name__
 
 
-@pytest.fixture(scope="module")
-def catches(request: pytest.FixtureRequest) -> dict[str, Catch]:
-    """Return what finds each requested mutant; one search runs on each processor."""
-    # `-k` may have selected only some of them.
-    tests = [one for one in request.session.items if "catches" in getattr(one, "fixturenames", ())]
-    chosen = [one.callspec.params["name"] for one in tests]
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        found = pool.map(hunt_again, chosen)
-        return dict(zip(chosen, found, strict=True))
-
-
-def hunt_again(name: str) -> Catch:
-    """Search with what found the mutant last, and if it was a seed, then with the other seeds.
-
-    The same seed may draw another run after a change of the simulator.
-    """
-    if CAUGHT[name].startswith(SEED):
-        first = int(CAUGHT[name].removeprefix(SEED))
-        return hunt_with_seeds(name, sorted(seeds_for(name), key=lambda seed: seed != first))
-    return hunt_with_tests(name, [CAUGHT[name]])
-
-
 @pytest.mark.slow
-@pytest.mark.alone
-@pytest.mark.limit_s(900)
 @pytest.mark.parametrize("name", soak_except(EXAMPLES.values(), sorted(CAUGHT)))
-def test_what_caught_a_mutant_still_does(name: str, catches: dict[str, Catch]) -> None:
-    by = catches[name].by
-    assert by if CAUGHT[name].startswith(SEED) else by == CAUGHT[name]
+def test_what_caught_a_mutant_still_does(name: str) -> None:
+    stored = CAUGHT[name]
+    if not stored.startswith(SEED):
+        assert hunt_with_tests(name, [stored]).by == stored
+        return
+    by = hunt_with_seeds(name, [int(stored.removeprefix(SEED)), *range(OTHER_SEED_COUNT)]).by
+    assert by
+    if by not in (stored, hunt.NEVER_ENDS):
+        print(f"{name} is now found by {by}. Store that in caught.py to save time.")
+        report = run_seed(int(by.removeprefix(SEED)), CATALOGUE[name].runs)
+        assert not report.failed, f"{by} also fails without the bug: {report.text}"
+
+
+@pytest.mark.parametrize(
+    ("run", "by"),
+    [("while True: pass", hunt.NEVER_ENDS), ("import time; time.sleep(0.4)", "")],
+    ids=["computes", "waits"],
+)
+def test_only_processor_time_shows_that_a_run_never_ends(
+    run: str, by: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    program = hunt.PROGRAM.partition("report = ")[0] + f"{run}\nimport os; os._exit(0)"
+    monkeypatch.setattr(hunt, "PROGRAM", program)
+    monkeypatch.setattr(hunt, "SEED_LIMIT_S", 0.2)
+    assert hunt_with_seeds("commit_falls", [0]).by == by
 
 
 def test_the_table_says_of_each_mutant_what_finds_it() -> None:
