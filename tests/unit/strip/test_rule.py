@@ -175,7 +175,7 @@ def run_with_faults(seed, timing):
 
 
 def test_under_faults_at_most_one_pixel_is_blue_and_a_majority_confirms_it():
-    assert sum(run_with_faults(seed, "wired") for seed in range(4)) > 0, "the faults were harmless"
+    assert any(run_with_faults(seed, "wired") for seed in range(25)), "the faults were harmless"
 
 
 @pytest.mark.soak

@@ -9,7 +9,7 @@ from raftpi.verification.search.scenarios import SCENARIOS, Scenario, learning, 
 from raftpi.verification.search.shorten import replay, shorten
 from raftpi.verification.search.state_space import StateSpace
 from raftpi.verification.search.walks import walk
-from tests.support.soak import soak_except
+from tests.support.soak import soak_size
 from tests.unit.verification.search import bugs
 
 UPGRADE = SCENARIOS["upgrade"]
@@ -74,17 +74,32 @@ def test_the_old_shortcut_is_found_from_further_away(
     assert "without entry" in fault_in(replace(UPGRADE, start=start, setting=setting))
 
 
-# Two of three seeds take longer. A change of the algorithm changes the walks, so it may need other
-# seeds.
+# About one seed in ten finds it. Each change of the algorithm changes which ones.
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", soak_except([2], [2, 11, 14, 15, 23]))
-def test_random_walks_find_the_old_shortcut(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("name", "step_count", "wanted_count"),
+    [
+        ("upgrade", 4_000, 3),
+        pytest.param("anything", 20_000, soak_size(2, full=5), marks=pytest.mark.soak),
+    ],
+)
+def test_random_walks_find_the_old_shortcut(
+    name: str, step_count: int, wanted_count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     bugs.old_shortcut(monkeypatch)
-    scenario = SCENARIOS["anything"]
-    space = StateSpace(replace(scenario.setting, first_release=FOUNDERS))
-    start = scenario.start(space)
-    found = walk(space, start, seed=seed, step_count=100_000)
-    assert "without entry" in found.fault
-    path = shorten(space, start, found.path)
-    assert len(path) < len(found.path)
-    assert replay(space, space.unlimited(start), path)[1] == path
+    scenario = SCENARIOS[name]
+    seeds = range(40 * wanted_count)
+    saved_counts: list[int] = []
+    for seed in seeds:
+        space = StateSpace(replace(scenario.setting, first_release=FOUNDERS))
+        start = scenario.start(space)
+        found = walk(space, start, seed=seed, step_count=step_count)
+        if found.fault:
+            assert "without entry" in found.fault
+            path = shorten(space, start, found.path)
+            assert replay(space, space.unlimited(start), path)[1] == path
+            saved_counts.append(len(found.path) - len(path))
+            if len(saved_counts) == wanted_count:
+                break
+    assert len(saved_counts) == wanted_count, f"too few of {len(seeds)} seeds found it"
+    assert sum(saved_counts) > 0

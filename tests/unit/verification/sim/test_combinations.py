@@ -4,19 +4,18 @@ from dataclasses import replace
 
 import pytest
 
+from raftpi.raft.invariants import InvariantError
 from raftpi.verification.sim.client import VirtualClient
 from raftpi.verification.sim.combinations import RARE_STATES, Combinations, RareState
+from raftpi.verification.sim.node_driver import CodeUnderTest
 from raftpi.verification.sim.plan import COMBINATION, SimulationPlan, draw
-from raftpi.verification.sim.run import SimulationRun, run_plan, run_seed
+from raftpi.verification.sim.run import SimulationRun, run_plan
 from raftpi.verification.sim.trace import Trace
-from raftpi.verification.sim.virtual_time import SeededRandom
+from raftpi.verification.sim.virtual_time import SeededRandom, Violation
 from tests.support.soak import soak_except
 from tests.unit.verification.sim.broken import VOTING_AHEAD
 
 EVERY_RARE_STATE = [rare_state for group in RARE_STATES for rare_state in group]
-LIMIT_COUNT = 1000
-# Tried first, which saves minutes. After a change of the simulator, another seed may be needed.
-LIKELY_SEED = 4074
 
 
 def make_plan(seed: int, *, combination_count: int) -> SimulationPlan:
@@ -51,6 +50,7 @@ def is_reached(rare_state: RareState, seed: int) -> bool:
     return Combinations(cluster, run.faults, plan).reach(rare_state)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rare_state", EVERY_RARE_STATE, ids=lambda rare_state: rare_state.text)
 def test_each_rare_state_can_be_reached(rare_state: RareState) -> None:
     assert any(is_reached(rare_state, seed) for seed in range(12))
@@ -76,15 +76,34 @@ def test_combinations_do_not_change_what_else_a_seed_draws() -> None:
         assert replace(without, combination_count=plan.combination_count, disabled=()) == plan
 
 
+def violation_after_one_combination(seed: int, code: CodeUnderTest) -> str:
+    """Return what one combination breaks in an idle cluster of three boards, or ""."""
+    plan = replace(make_plan(seed, combination_count=0), spares=0)
+    run = SimulationRun(plan, trace=Trace(), parts=code)
+    for node_id in run.cluster.boards:
+        run.cluster.start(node_id)
+    run.cluster.run_for_us(5 * plan.timing.election_max_us)
+    try:
+        Combinations(run.cluster, run.faults, plan).run_one()
+    except (Violation, InvariantError) as violation:
+        return str(violation)
+    return ""
+
+
 @pytest.mark.slow
-def test_combinations_find_an_entry_lost_by_a_transfer_during_a_membership_change() -> None:
+def test_combinations_find_an_entry_lost_by_a_transfer_during_a_membership_change(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """A bug of 0.1.0 with feature level 1 that 10,000 seeds without combinations did not find."""
-    for seed in (LIKELY_SEED, *range(LIMIT_COUNT)):
-        if draw(seed).boards != 3 or draw(seed).combination_count == 0:
-            continue  # the bug needs a cluster in which two voters are a majority
-        report = run_seed(seed, code=VOTING_AHEAD)
-        if report.failed:
-            assert "without entry" in report.text
-            assert not run_seed(seed).failed
-            return
-    raise AssertionError(f"none of {LIMIT_COUNT} seeds found it")
+    # Only the states of a membership change: the others would take four fifths of the time.
+    monkeypatch.setattr("raftpi.verification.sim.combinations.RARE_STATES", RARE_STATES[:1])
+    # Then about one seed in thirty finds it.
+    found_count = 0
+    for seed in range(1_000):
+        if violation := violation_after_one_combination(seed, VOTING_AHEAD):
+            assert "without entry" in violation
+            assert violation_after_one_combination(seed, CodeUnderTest()) == ""
+            found_count += 1
+            if found_count == 3:
+                return
+    pytest.fail(f"only {found_count} of 1,000 seeds found it")

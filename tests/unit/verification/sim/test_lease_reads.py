@@ -102,10 +102,14 @@ def answers(monkeypatch):
     ids=str,
 )
 def test_every_time_to_live_is_right(answers, seeds):
-    for seed in seeds:
+    # Further seeds run only while a kind of answer is missing.
+    for seed in range(seeds.start, seeds.stop + 30):
         report = run_seed(seed, COORDINATION_RUNS)
         assert not report.failed, (seed, report.text)
-    assert {state and bool(state.id) for state in answers} == {None, False, True}
+        missing = {None, False, True} - {state and bool(state.id) for state in answers}
+        if seed >= seeds[-1] and not missing:
+            break
+    assert not missing
 
 
 @pytest.mark.slow

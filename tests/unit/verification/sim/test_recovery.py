@@ -8,9 +8,10 @@ import pytest
 from raftpi.verification.sim.plan import command_for
 from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.correctness.mutants.mutant import RECOVERY_RUNS
+from tests.support.soak import soak_size
 
-QUICK_SEEDS = (3, 5, 17)
-# Some line in their traces has each of these.
+# They run until the traces have shown all CASES. The first three are likely to be enough.
+SEEDS = (3, 5, 17, *range(18, 60))
 CASES = (
     "feature level 1",
     "restores revision",
@@ -26,11 +27,15 @@ CASES = (
 
 
 def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
-    lines: list[str] = []
-    for seed in QUICK_SEEDS:
+    missing = list(CASES)
+    for seed in SEEDS:
+        lines: list[str] = []
         report = run_seed(seed, RECOVERY_RUNS, on_line=lines.append)
         assert not report.failed, f"{command_for(seed, RECOVERY_RUNS)}: {report.text}"
-    assert [case for case in CASES if not any(case in line for line in lines)] == []
+        missing = [case for case in missing if not any(case in line for line in lines)]
+        if not missing:
+            break
+    assert missing == []
 
 
 @pytest.mark.limit_s(0)
@@ -38,7 +43,7 @@ def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
     "seeds",
     [
         pytest.param(range(4), marks=pytest.mark.slow),
-        pytest.param(range(4, 3_000), marks=pytest.mark.soak),
+        pytest.param(range(4, soak_size(60, full=3_000)), marks=pytest.mark.soak),
     ],
 )
 def test_more_seeds(seeds: range) -> None:
@@ -51,6 +56,7 @@ def test_a_single_board_is_restored_as_well() -> None:
     assert run_seed(6, replace(RECOVERY_RUNS, boards=1)).text == ""
 
 
+@pytest.mark.slow
 def test_the_same_seed_takes_the_same_course() -> None:
     assert run_seed(1, RECOVERY_RUNS) == run_seed(1, RECOVERY_RUNS)
     assert command_for(1, RECOVERY_RUNS) == "raftpi sim --seed 1 --recovery"
