@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import msgpack
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftpi.command import (
@@ -78,7 +78,9 @@ LEAVES = st.one_of(
 )
 STRUCTURES = st.recursive(
     LEAVES,
-    lambda inner: st.lists(inner, max_size=6) | st.dictionaries(st.text(max_size=4), inner),
+    lambda inner: (
+        st.lists(inner, max_size=6) | st.dictionaries(st.text(max_size=4), inner, max_size=3)
+    ),
     max_leaves=12,
 )
 UNPACKERS: list[Callable[[bytes], object]] = [
@@ -183,6 +185,7 @@ def test_any_bytes_raise_nothing_but_a_protocol_error(
 
 @pytest.mark.parametrize("unpack", UNPACKERS)
 @given(structure=STRUCTURES | st.lists(STRUCTURES, max_size=6))
+@settings(max_examples=40)
 def test_any_structure_raises_nothing_but_a_protocol_error(
     unpack: Callable[[bytes], object], structure: object
 ) -> None:

@@ -1,6 +1,6 @@
 """Whatever a decoder is given, it returns or raises an error that it documents.
 
-`FUZZ_S=10 pytest -m soak tests/correctness/fuzz` makes the long runs shorter.
+`FUZZ_S=10 pytest -m soak tests/correctness/fuzz` gives each long run ten seconds.
 """
 
 import os
@@ -15,8 +15,9 @@ import pytest
 
 from tests import ROOT
 from tests.correctness.fuzz.decoders import DECODERS
+from tests.support.soak import soak_size
 
-SOAK_S = float(os.environ.get("FUZZ_S", "600"))
+SOAK_S = float(os.environ.get("FUZZ_S") or soak_size(3, full=600))
 QUICK_COUNT = 150
 # For those that take milliseconds.
 QUICK_COUNT_OF = {name: 30 for name in DECODERS if name.startswith(("directory-", "command-line"))}
@@ -54,7 +55,7 @@ def test_a_few_altered_inputs(name: str) -> None:
 @pytest.mark.soak
 @pytest.mark.limit_s(SOAK_S + 60)
 @pytest.mark.parametrize("name", DECODERS)
-def test_altered_inputs_for_ten_minutes(name: str) -> None:
+def test_altered_inputs_for_a_longer_time(name: str) -> None:
     until_s = time.monotonic() + SOAK_S
     for seed in count():
         feed(name, seed)

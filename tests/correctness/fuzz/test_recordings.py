@@ -65,7 +65,7 @@ def test_a_few_altered_recordings() -> None:
 
 @pytest.mark.soak
 @pytest.mark.limit_s(SOAK_S + 60)
-def test_altered_recordings_for_ten_minutes() -> None:
+def test_altered_recordings_for_a_longer_time() -> None:
     until_s = time.monotonic() + SOAK_S
     for first_seed in count(0, BATCH_COUNT):
         feed(first_seed)

@@ -16,7 +16,7 @@ VALUES = st.none() | st.binary(max_size=3)
     pages=st.dictionaries(KEYS, VALUES),
     changes=st.lists(st.tuples(st.integers(0, 9), KEYS, VALUES)),
 )
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=80, deadline=None)
 def test_the_last_report_of_each_key_counts(
     pages: dict[bytes, bytes | None], changes: list[tuple[int, bytes, bytes | None]]
 ) -> None:

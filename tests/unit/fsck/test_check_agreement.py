@@ -112,6 +112,7 @@ def offsets_of(data: bytes, *, every: int) -> list[int]:
     return [*range(min(end, len(data))), *range(end, len(data), every)]
 
 
+@pytest.mark.slow
 def test_every_truncated_file() -> None:
     disk, state = tiny()
     for path, length in files(disk):

@@ -101,8 +101,9 @@ def test_snapshots_without_a_log_are_not_taken_for_a_new_directory() -> None:
     assert "snapshots without a log" in found.fault
 
 
-@pytest.mark.parametrize("seed", range(20))
-@pytest.mark.parametrize("keep", [0.0, 0.5, 1.0])
+@pytest.mark.parametrize(
+    ("keep", "seed"), [(0.0, 0), (1.0, 0), *((0.5, seed) for seed in range(20))]
+)
 def test_after_an_interruption_no_node_starts_and_the_next_run_continues(
     keep: float, seed: int
 ) -> None:

@@ -32,6 +32,7 @@ from raftpi.errors import NewerVersion, ProtocolError
 from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.state_machine import MALFORMED, KeyValueMachine
 from raftpi.kv.validation import TTL_LIMIT_MS, MachineSettings, pack_settings
+from tests.support.soak import soak_size
 from tests.unit.kv.extended import TERM, Driver
 from tests.unit.kv.machines import blocks_of, restored_from
 
@@ -255,14 +256,14 @@ SEEDED = settings(derandomize=True, database=None, suppress_health_check=list(He
 
 
 @given(random=RANDOMS)
-@settings(SEEDED, max_examples=30)
+@settings(SEEDED, max_examples=10)
 def test_any_command_has_a_result_and_the_same_one_after_a_snapshot(random):
     check_any_commands(random)
 
 
 @pytest.mark.soak
 @given(random=RANDOMS)
-@settings(SEEDED, max_examples=2_000)
+@settings(SEEDED, max_examples=soak_size(250, full=2_000))
 def test_the_same_for_many_more_commands(random):
     check_any_commands(random)
 

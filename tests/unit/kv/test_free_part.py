@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.kv.state_machine import KeyValueMachine
 
@@ -9,9 +11,9 @@ KEYS = 40_000
 SESSIONS = 200
 
 
-def filled() -> KeyValueMachine:
+def filled(key_count: int = KEYS) -> KeyValueMachine:
     machine = KeyValueMachine()
-    for index in range(1, KEYS + 1):
+    for index in range(1, key_count + 1):
         stamp = Stamp(
             session_id=index % SESSIONS + 1, sequence=index, first_pending=index, began_index=0
         )
@@ -29,7 +31,7 @@ def test_in_the_end_everything_is_freed() -> None:
 
 
 def test_a_state_with_an_open_view_can_be_freed() -> None:
-    machine = filled()
+    machine = filled(4_000)
     view = machine.view()
     assert view.next_block(1_000)
     while machine.free_part():
@@ -37,6 +39,7 @@ def test_a_state_with_an_open_view_can_be_freed() -> None:
     view.close()
 
 
+@pytest.mark.slow
 def test_each_call_frees_only_a_part() -> None:
     whole, parts = filled(), filled()
     before_s = time.thread_time()

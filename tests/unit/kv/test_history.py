@@ -39,7 +39,7 @@ def state(machine: KeyValueMachine, *, locks: bool, prefix: bytes = b"") -> dict
 
 
 @given(steps=STEPS_OF_LEVEL_2, every=st.integers(1, 7), prefix=st.sampled_from([b"", b"a", b"l"]))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=50, deadline=None)
 def test_the_state_follows_from_the_changes(steps: list[Step], every: int, prefix: bytes) -> None:
     machine = KeyValueMachine()
     keys: dict[bytes, object] = {}

@@ -41,6 +41,7 @@ def long_history() -> int:
 DIGEST_OF_THE_LONG_HISTORY = 496472496
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "setting",
     [{"PYTHONHASHSEED": "0"}, {"PYTHONHASHSEED": "4242"}, {"MSGPACK_PUREPYTHON": "1"}],

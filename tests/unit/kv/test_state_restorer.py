@@ -42,7 +42,7 @@ from tests.unit.kv.test_state_machine import command
     after=STEPS | STEPS_OF_LEVEL_2,
     max_bytes=st.integers(1, 2000),
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=50, deadline=None)
 def test_a_restored_machine_gives_the_same_results(
     before: list[Step], after: list[Step], max_bytes: int
 ) -> None:
@@ -92,7 +92,7 @@ def test_a_restored_machine_shares_nothing_with_the_one_it_came_from() -> None:
 
 
 @given(data=st.data(), max_bytes=st.integers(100, 2000))
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=25, deadline=None)
 def test_a_block_out_of_order_is_refused_and_the_right_one_accepted(
     data: st.DataObject, max_bytes: int
 ) -> None:

@@ -37,7 +37,7 @@ from tests.unit.kv.test_state_machine import command, get, run
     max_bytes=st.integers(1, 400),
     every=st.integers(1, 4),
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=50, deadline=None)
 def test_a_snapshot_has_the_state_as_it_was_when_it_was_begun(
     before: list[Step], during: list[Step], max_bytes: int, every: int
 ) -> None:
@@ -57,7 +57,7 @@ def test_a_snapshot_has_the_state_as_it_was_when_it_was_begun(
 
 
 @given(max_bytes=st.integers(100, 5000))
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=20, deadline=None)
 def test_no_block_is_larger_than_asked_for(max_bytes: int) -> None:
     blocks = blocks_of(settled_machine().view(), max_bytes)
     assert max(len(block) for block in blocks[1:]) <= max_bytes

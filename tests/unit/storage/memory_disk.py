@@ -7,6 +7,7 @@ effects are counted, and the power can be cut before each of them.
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import PurePath
 from random import Random
 
@@ -83,7 +84,7 @@ class MemoryDisk:
                 _change(names, (taken, given, inode))
         for name in sorted(names):
             # If the name of a directory is lost, its content is lost too.
-            if name != "/" and str(PurePath(name).parent) not in names:
+            if name != "/" and _parent(name) not in names:
                 del names[name]
         survivors: dict[int, Inode] = {}
         for name, inode in names.items():
@@ -106,9 +107,9 @@ class MemoryDisk:
         if self.names.get(directory, self) is not None:
             raise StorageFailure(f"cannot list {directory}")
         return sorted(
-            PurePath(name).name
+            name.rpartition("/")[2]
             for name in self.names
-            if name != "/" and str(PurePath(name).parent) == directory
+            if name != "/" and _parent(name) == directory
         )
 
     def read(self, path: str, offset_bytes: int = 0, length_bytes: int | None = None) -> bytes:
@@ -158,7 +159,7 @@ class MemoryDisk:
         self._effect("sync_directory", path)
         rest: list[Change] = []
         for change in self.pending_names:
-            parent = str(PurePath(change[0] or change[1]).parent)
+            parent = _parent(change[0] or change[1])
             if parent == path:
                 _change(self.durable_names, change)
             else:
@@ -237,6 +238,11 @@ class MemoryLock:
 
     def release(self) -> None:
         self.disk.locked.discard(self.path)
+
+
+@cache  # pathlib would take a third of the time of the crash tests
+def _parent(path: str) -> str:
+    return str(PurePath(path).parent)
 
 
 def _change(names: dict[str, Inode | None], change: Change) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 
 from raftpi.raft.log import LogEntry, SnapshotMeta
 from raftpi.raft.ready import Batch, HardState
@@ -30,6 +31,7 @@ def meta(index: int, term: int, *, configured: int = 1, settings: bytes = b"") -
     )
 
 
+@cache
 def payload(snapshot: SnapshotMeta, size_bytes: int = 300) -> bytes:
     """Return the content of a snapshot. It differs in every snapshot and at every offset."""
     return b"".join(

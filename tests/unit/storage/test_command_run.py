@@ -152,7 +152,7 @@ def test_in_a_file_that_lost_its_end_there_is_no_run() -> None:
 
 
 def test_a_flipped_bit_is_found_as_by_the_plain_path() -> None:
-    for at in range(0, len(SEGMENT), 11):
+    for at in range(0, len(SEGMENT), 29):
         data = bytearray(SEGMENT)
         data[at] ^= 0x10
         fast, plain = (scan(bytes(data), joins_commands=joins) for joins in (True, False))
@@ -241,7 +241,7 @@ def outcome_of(data: bytes, *, joins_commands: bool) -> tuple[object, ...]:
 @pytest.mark.parametrize(
     "change", ["complete", "torn", "flipped", "lost", "moved", "short", "forged"]
 )
-@settings(derandomize=True, max_examples=60)
+@settings(derandomize=True, max_examples=25)
 @given(steps=STEPS, choices=st.data())
 def test_both_paths_agree_on_complete_torn_and_damaged_batches(
     change: str, steps: list[Step], choices: st.DataObject

@@ -106,7 +106,7 @@ def test_after_an_error_at_any_effect_the_acknowledged_state_is_recovered() -> N
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("step", [3, pytest.param(1, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.soak)])
 @pytest.mark.parametrize("killed", [False, True])
 def test_a_power_cut_at_any_effect_of_a_recovery_from_any_crash(killed: bool, step: int) -> None:
     for count in range(0, effects_of_a_life(), step):

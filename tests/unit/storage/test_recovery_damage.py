@@ -287,6 +287,7 @@ def test_the_first_batch_of_a_segment_is_never_torn(missing: list[int]) -> None:
         open_store(disk).close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("upkeep_every", [3, 100])
 @pytest.mark.parametrize("votes_between", [0, 1, 12])
 def test_a_file_that_lost_its_end_is_refused_however_full_it_was(

@@ -14,6 +14,7 @@ import pytest
 
 from raftpi.errors import RaftpiError
 from raftpi.storage.store import RecoveredState
+from tests.support.soak import soak_size
 from tests.unit.storage.rooted_disk import RootedDisk
 from tests.unit.storage.script import batch, bootstrap_entry, changed, command, extended
 from tests.unit.storage.snapshot_script import (
@@ -161,7 +162,7 @@ def test_every_byte_with_a_flipped_bit_is_refused_or_harmless(directory: Directo
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("mask", [0xFF, *ROTATING])
+@pytest.mark.parametrize("mask", soak_size([0xFF], full=[0xFF, *ROTATING]))
 def test_every_byte_with_any_flipped_bits_is_refused_or_harmless(
     directory: Directory, mask: int
 ) -> None:

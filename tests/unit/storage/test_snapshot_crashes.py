@@ -7,7 +7,7 @@ import pytest
 
 from raftpi.errors import StorageFailure
 from raftpi.raft.ready import Batch
-from tests.support.soak import soak_except
+from tests.support.soak import soak_except, soak_size
 from tests.unit.storage.memory_disk import MemoryDisk, PowerCut
 from tests.unit.storage.script import batch, bootstrap_entry, command
 from tests.unit.storage.snapshot_script import (
@@ -28,7 +28,7 @@ few_or_many = pytest.mark.parametrize(
     "keeps",
     [
         pytest.param((0.0, 0.6), id="few"),
-        pytest.param(KEEPS * 2, id="many", marks=pytest.mark.soak),
+        pytest.param(soak_size((0.3, 0.8, 1.0), full=KEEPS * 2), id="many", marks=pytest.mark.soak),
     ],
 )
 lives = pytest.mark.parametrize("life", sorted(LIVES))
@@ -120,7 +120,11 @@ def test_after_an_error_at_any_effect_the_acknowledged_state_is_recovered(life: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "step", [pytest.param(23, id="some"), pytest.param(1, id="all", marks=pytest.mark.soak)]
+    "step",
+    [
+        pytest.param(23, id="some"),
+        pytest.param(soak_size(7, full=1), id="many", marks=pytest.mark.soak),
+    ],
 )
 @pytest.mark.parametrize("killed", [False, True])
 @some_lives

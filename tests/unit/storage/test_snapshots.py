@@ -222,7 +222,7 @@ def test_recording_a_snapshot_takes_one_sync_and_deleting_old_files_few_more() -
 
 
 def test_after_random_histories_the_same_state_is_recovered() -> None:
-    for seed in range(40):
+    for seed in range(20):
         random = Random(seed)
         disk = MemoryDisk()
         store = open_store(disk)

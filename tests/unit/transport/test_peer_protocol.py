@@ -135,7 +135,9 @@ def chunks(draw: st.DrawFn) -> InstallSnapshot:
 
 messages = flat | appends() | hellos | chunks()
 leaves = st.none() | st.booleans() | st.integers(-(2**63), 2**64 - 1) | st.floats() | st.binary()
-garbage = st.recursive(leaves | st.text(), lambda inner: st.lists(inner, max_size=12))
+garbage = st.recursive(
+    leaves | st.text(), lambda inner: st.lists(inner, max_size=12), max_leaves=20
+)
 
 
 @given(numbers, messages)
@@ -184,6 +186,7 @@ def test_any_fields_are_a_frame_or_a_protocol_error(code: int, items: list[objec
 
 
 @given(messages, st.data())
+@settings(max_examples=40)
 def test_frames_with_one_other_field_are_a_frame_or_a_protocol_error(
     message: Message | Hello, data: st.DataObject
 ) -> None:

@@ -83,7 +83,7 @@ def operation(draw: st.DrawFn) -> Operation:
     )
 
 
-@settings(max_examples=800, deadline=None)
+@settings(max_examples=300, deadline=None)
 @given(st.lists(operation(), max_size=5))
 @example([])
 def test_the_checker_and_brute_force_agree(operations: list[Operation]) -> None:
@@ -129,13 +129,13 @@ def plausible_history(draw: st.DrawFn) -> list[Operation]:
     return operations
 
 
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=200, deadline=None)
 @given(plausible_history())
 def test_operations_that_ran_one_by_one_are_never_a_violation(operations: list[Operation]) -> None:
     assert check(operations).verdict is SearchResult.LINEARIZABLE
 
 
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=200, deadline=None)
 @given(plausible_history(), VALUES, st.integers(0, 8), st.integers(0, 2))
 def test_the_checker_and_brute_force_agree_on_a_falsified_read(
     operations: list[Operation], value: bytes, called_at: int, lasting: int

@@ -12,6 +12,7 @@ from raftpi.verification.linearizability import (
     SearchResult,
     check,
 )
+from tests.support.soak import soak_except
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,7 +97,7 @@ def test_a_long_good_history_is_decided_within_few_steps(name: str) -> None:
         assert report.step_count < 6 * len(history)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", soak_except(range(2), range(6)))
 def test_one_false_read_in_a_long_history_is_found(seed: int) -> None:
     history = Imitation(LOADS["a leader killed often"], seed).run()
     reads = [

@@ -35,6 +35,7 @@ class TwinSpace(StateSpace):
         return number
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", QUICK)
 def test_states_that_are_treated_as_equal_react_equally(name: str) -> None:
     scenario = SCENARIOS[name]

@@ -6,6 +6,7 @@ from raftpi.verification.search.exhaustive import search
 from raftpi.verification.search.scenarios import SCENARIOS, Size
 from raftpi.verification.search.state_space import StateSpace
 from raftpi.verification.search.walks import walk
+from tests.support.soak import soak_size
 
 
 def names(size: Size) -> list[str]:
@@ -45,6 +46,6 @@ def test_no_order_of_events_breaks_a_promise_in_larger_scenarios(name: str) -> N
 def test_two_differences_from_the_paper_are_safe_together(name: str) -> None:
     scenario = SCENARIOS[name]
     space = StateSpace(scenario.setting)
-    # A few of them have more states than that.
-    found = search(space, scenario.start(space), limit=1_000_000)
+    # A few of them have more states than even the full limit.
+    found = search(space, scenario.start(space), limit=soak_size(30_000, full=1_000_000))
     assert not found.fault, f"{found.fault} (see: raftpi search {name})"

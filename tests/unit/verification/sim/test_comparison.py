@@ -6,11 +6,14 @@ from raftpi.client.core import comparison
 from raftpi.errors import UsageError
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.run import run_seed
+from tests.support.soak import soak_size
 
 RUNS = PlanOverrides(compare=True)
 
 
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(1_000), marks=pytest.mark.soak)])
+@pytest.mark.parametrize(
+    "seeds", [range(4), pytest.param(range(soak_size(80, full=1_000)), marks=pytest.mark.soak)]
+)
 def test_only_a_flipped_bit_is_reported(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     complete_count = 0
     for seed in seeds:

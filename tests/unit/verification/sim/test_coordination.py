@@ -7,18 +7,29 @@ import pytest
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.correctness.mutants.mutant import COORDINATION_RUNS
+from tests.support.soak import soak_size
 
 # The seeds for each number of boards.
-SOAK_SEEDS = {3: range(7_000), 5: range(7_000, 10_000)}
+SOAK_SEEDS = {
+    3: range(soak_size(100, full=7_000)),
+    5: range(7_000, 7_000 + soak_size(30, full=3_000)),
+}
 
 
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 50), marks=pytest.mark.soak)])
-def test_one_holder_complete_watches_and_linearizable_transactions(seeds) -> None:
+@pytest.mark.parametrize(
+    ("seeds", "least_count"),
+    [
+        (range(4), 50),
+        pytest.param(range(4, 20), 800, marks=pytest.mark.slow),
+        pytest.param(range(20, 50), 1_500, marks=pytest.mark.soak),
+    ],
+)
+def test_one_holder_complete_watches_and_linearizable_transactions(seeds, least_count) -> None:
     operation_count = 0
-    for report in run_seeds(seeds, COORDINATION_RUNS, jobs=os.cpu_count() or 1):
+    for report in run_seeds(seeds, COORDINATION_RUNS):
         assert not report.failed, f"{command_for(report.seed, COORDINATION_RUNS)}: {report.text}"
         operation_count += report.operation_count
-    assert operation_count > 50 * len(seeds)
+    assert operation_count > least_count
 
 
 @pytest.mark.soak

@@ -10,6 +10,7 @@ from raftpi.verification.sim.node_driver import DIRECTORY, SimulatedNode
 from raftpi.verification.sim.plan import draw
 from raftpi.verification.sim.run import SimulationRun
 from raftpi.verification.sim.trace import Trace
+from tests.support.soak import soak_except
 from tests.unit.storage.script import batch, bootstrap_entry, command, open_store
 
 
@@ -32,7 +33,7 @@ def check_against_recovery(board: SimulatedNode) -> int:
     return len(found.entries)
 
 
-@pytest.mark.parametrize("seed", [2, 3, 6, 11, 20])
+@pytest.mark.parametrize("seed", soak_except([2, 3, 6], [2, 3, 6, 11, 20]))
 def test_it_equals_the_log_that_recovery_finds(seed: int) -> None:
     run = SimulationRun(draw(seed).without(("rot",)), trace=Trace())
     run.run()

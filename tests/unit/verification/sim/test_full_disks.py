@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from raftpi.verification.sim.plan import SimulationPlan, draw
 from raftpi.verification.sim.run import run_plan
 
@@ -15,6 +17,7 @@ def plan_with_full_disks(seed: int) -> SimulationPlan:
     return replace(plan, rates=(*rates, ("card-full", 2.0 / plan.time_scale)))
 
 
+@pytest.mark.slow
 def test_full_disks_do_no_harm_among_all_other_faults() -> None:
     full_count = again_count = 0
     for seed in SEEDS:

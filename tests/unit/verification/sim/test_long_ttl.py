@@ -18,6 +18,7 @@ from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.coordination_checks import CoordinationChecks
 from raftpi.verification.sim.node_driver import DIRECTORY, CodeUnderTest
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
+from tests.support.soak import soak_size
 from tests.unit.node.coordination import Session, call, renew
 
 MINUTE_US = 60_000_000
@@ -271,7 +272,8 @@ def test_an_idle_node_writes_hourly_and_only_while_a_long_key_exists():
 
 
 @pytest.mark.parametrize(
-    "seed", [1, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 41))]
+    "seed",
+    [1, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, soak_size(16, full=41)))],
 )
 def test_no_key_expires_early_under_random_faults(seed):
     run = Run(seed, drift_ppm=50_000)

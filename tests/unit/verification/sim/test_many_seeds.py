@@ -4,8 +4,9 @@ import os
 
 import pytest
 
-from raftpi.verification.sim.run import RunReport, run_seeds
+from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.correctness.mutants.hunt import SEED_COUNT
+from tests.support.soak import soak_except, soak_size
 
 # Seeds that have found a bug in the nodes or in the simulator:
 # - 312: empty log segments were created without end.
@@ -15,27 +16,18 @@ from tests.correctness.mutants.hunt import SEED_COUNT
 # - 13073: a removed replica did not campaign, although no other could win.
 # - 23761: a disk was replaced that an uncommitted configuration had made necessary.
 SEEDS_WITH_FORMER_BUGS = (312, 1799, 2174, 3442, 3635, 13073, 14136, 23551, 23761)
-SOAK_COUNT = 5_000
+SOAK_COUNT = soak_size(80, full=5_000)
 
-# The runs use all processors.
-pytestmark = [pytest.mark.slow, pytest.mark.alone]
+pytestmark = pytest.mark.slow
 
 
 # tests/correctness/mutants uses the first of these to find its bugs.
 SEEDS = (*range(SEED_COUNT), *SEEDS_WITH_FORMER_BUGS)
 
 
-@pytest.fixture(scope="module")
-def reports() -> dict[int, RunReport]:
-    """Run all seeds, as many at a time as there are processors."""
-    return {report.seed: report for report in run_seeds(SEEDS, jobs=os.cpu_count() or 1)}
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_invariants_linearizability_and_progress_under_random_faults(
-    seed: int, reports: dict[int, RunReport]
-) -> None:
-    report = reports[seed]
+@pytest.mark.parametrize("seed", soak_except((*range(12), *SEEDS_WITH_FORMER_BUGS), SEEDS))
+def test_invariants_linearizability_and_progress_under_random_faults(seed: int) -> None:
+    report = run_seed(seed)
     assert not report.failed, report.text
     assert report.operation_count > 0
     assert report.committed_count > 0

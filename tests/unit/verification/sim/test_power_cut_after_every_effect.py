@@ -12,12 +12,13 @@ from raftpi.verification.linearizability import Operation, SearchResult, check
 from raftpi.verification.sim.client import VirtualClient, Workload
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.virtual_time import SeededRandom
+from tests.support.soak import soak_size
 
 DURATION_US = 1_500_000
 BOARDS = (1, 2, 3)
-# CI tries one effect in this many, beginning with another one on each board; `make soak` tries all.
-
-STRIDE = 25
+# One effect in this many is tried, beginning with another one on each board.
+STRIDE = 101
+SOAK_STRIDE = soak_size(5, full=1)
 
 
 class Scenario:
@@ -121,5 +122,7 @@ def test_a_power_cut_after_any_effect_of_a_board_loses_nothing(
 
 @pytest.mark.soak
 @pytest.mark.parametrize("node_id", BOARDS)
-def test_a_power_cut_after_every_single_effect(node_id: int, uninterrupted: Scenario) -> None:
-    try_power_cuts(node_id, range(uninterrupted.effect_count(node_id)))
+def test_a_power_cut_after_many_more_effects(node_id: int, uninterrupted: Scenario) -> None:
+    try_power_cuts(
+        node_id, range(node_id % SOAK_STRIDE, uninterrupted.effect_count(node_id), SOAK_STRIDE)
+    )

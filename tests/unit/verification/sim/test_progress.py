@@ -14,6 +14,7 @@ from raftpi.verification.sim.network import NetworkConditions
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.progress_run import needed_bytes_of
 from raftpi.verification.sim.run import run_seed, run_seeds
+from tests.support.soak import soak_size
 from tests.unit.node.cluster import put
 
 PROGRESS = PlanOverrides(progress=True)
@@ -24,8 +25,8 @@ LOCKS = PlanOverrides(progress=True, coordination=True)
 @pytest.mark.parametrize(
     ("count", "jobs"),
     [
-        (6, 1),
-        pytest.param(3_000, os.cpu_count(), marks=pytest.mark.soak),
+        (3, 1),
+        pytest.param(soak_size(80, full=3_000), os.cpu_count(), marks=pytest.mark.soak),
     ],
     ids=["quick", "soak"],
 )

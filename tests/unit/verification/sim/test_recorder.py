@@ -11,6 +11,7 @@ from raftpi.verification.sim.plan import PlanOverrides
 from raftpi.verification.sim.recorder import Recorder
 from raftpi.verification.sim.run import run_seed
 from tests.support.recording_reader import final_state
+from tests.support.soak import soak_except
 from tests.unit.verification.sim.broken import FALLEN
 
 SHORT = PlanOverrides(clients=2, faults_us=500_000)
@@ -19,7 +20,7 @@ PUT = pack_command(
 )
 
 
-@pytest.mark.parametrize("seed", [1, 3, 7])
+@pytest.mark.parametrize("seed", soak_except([3], [1, 3, 7]))
 def test_a_recorded_run_takes_the_same_course(seed: int) -> None:
     documents: list[Document] = []
     report = run_seed(seed, SHORT, on_recording=documents.append)
@@ -85,6 +86,7 @@ def test_a_violation_is_the_last_step() -> None:
     assert documents[-1]["steps"][-1]["violation"] == failed.text
 
 
+@pytest.mark.slow
 def test_some_seconds_of_three_nodes_take_less_than_two_megabytes() -> None:
     documents: list[Document] = []
     overrides = PlanOverrides(boards=3, clients=8, faults_us=5_000_000)
