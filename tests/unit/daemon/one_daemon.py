@@ -24,6 +24,7 @@ class OneDaemon:
         self.configure("[storage]\nsegment_bytes = 2359296\n")
         self._handler = BufferingHandler(10_000)
         self._skipped_us = 0
+        self.close_timeout_s = 60.0  # other tests may keep the disk busy
 
     def configure(self, text: str) -> None:
         self.config_path.write_text(self.config_path.read_text() + text)
@@ -68,6 +69,7 @@ class OneDaemon:
         unused = dict.fromkeys(("signal", "faulthandler", "sys"), DEFAULT)
         with (
             patch.multiple(main, SocketLoop=Loop, **unused),
+            patch.object(main, "DISK_CLOSE_TIMEOUT_S", self.close_timeout_s),
             patch("os._exit", side_effect=AssertionError("the daemon exits with an error")),
             patch.object(clock, "now_us", lambda: real_us() + self._skipped_us),
         ):

@@ -8,7 +8,6 @@ import pytest
 
 from raftpi.command import Put, Stamp
 from raftpi.coordination import Transaction, pack_extended
-from raftpi.daemon import main
 from raftpi.daemon.disk_thread import DiskThread
 from raftpi.storage.real_disk import storage_error
 from raftpi.system import clock
@@ -23,8 +22,7 @@ class NoClient:
 
 
 @pytest.fixture
-def daemon(tmp_path, monkeypatch):
-    monkeypatch.setattr(main, "DISK_CLOSE_TIMEOUT_S", 60)  # other tests may keep the disk busy
+def daemon(tmp_path):
     return OneDaemon(tmp_path)
 
 
@@ -73,7 +71,7 @@ def test_a_full_or_failing_disk_does_not_fail_the_stop(daemon, monkeypatch, numb
 def test_a_hanging_disk_does_not_fail_the_stop_and_the_directory_stays_locked(daemon, monkeypatch):
     gate, close = threading.Event(), DiskThread.close
     monkeypatch.setattr("raftpi.storage.ages_file.replace_file", lambda *_: gate.wait())
-    monkeypatch.setattr(main, "DISK_CLOSE_TIMEOUT_S", 0.05)
+    daemon.close_timeout_s = 0.05
     monkeypatch.setattr(DiskThread, "close", lambda self, _timeout_s: close(self, 60))
     daemon.run(lambda: put(daemon, 11))
     gate.set()

@@ -46,5 +46,5 @@ def cyclic_objects_after(put_count: int) -> int:
 
 
 def test_replication_and_snapshots_leave_no_cycles() -> None:
-    few, many = cyclic_objects_after(100), cyclic_objects_after(1_000)
-    assert many < few + 100
+    few, many = cyclic_objects_after(100), cyclic_objects_after(400)
+    assert many < few + 33

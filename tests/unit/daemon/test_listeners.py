@@ -19,6 +19,7 @@ from raftpi.daemon.node_setup import connection_timeout_us
 from raftpi.errors import KeyProblem
 from raftpi.local_cluster.processes import find_base_port, node_ports
 from raftpi.raft.configuration import PROFILES, Timing
+from raftpi.transport.address_hints import HINTS_NAME
 from raftpi.transport.keys import (
     KeyPair,
     Trust,
@@ -290,3 +291,12 @@ def test_a_role_that_was_hidden_during_a_mistake_stays_hidden(tmp_path: Path, ow
         with pytest.raises(KeyProblem):
             keyring.reload()
     assert files.access(keyring) == "no rights"
+
+
+def test_the_addresses_of_the_last_run_are_known_at_the_start(tmp_path, own, monkeypatch):
+    trust_in(tmp_path, {1: own.public})
+    (cache := tmp_path / "cache").mkdir()
+    (cache / HINTS_NAME).write_text("pi2.local 10.0.0.2\n")
+    monkeypatch.setenv("CACHE_DIRECTORY", str(cache))
+    hints = Keyring(config_in(tmp_path), tmp_path).credentials.hints
+    assert hints.addresses("pi2.local") == ("10.0.0.2",)

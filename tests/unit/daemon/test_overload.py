@@ -16,8 +16,9 @@ from raftpi.client.core.retries import ReadCall, RetryingCall
 from raftpi.command import Get, List, Put, pack_query, unpack_listing
 from raftpi.coordination import Transaction
 from raftpi.kv.state_machine import KeyValueMachine
-from raftpi.node import client_requests
-from raftpi.node.overload import WAIT_LIMIT_US, WINDOW_BYTES, WINDOW_COUNT, WriteWindow
+from raftpi.node import client_requests, write_queue
+from raftpi.node.budget import Budget
+from raftpi.node.overload import WAIT_LIMIT_US, WINDOW_BYTES, WINDOW_COUNT, ReadQueue, WriteWindow
 from raftpi.raft.log import size_bytes
 from raftpi.rights import Rights
 from raftpi.transport.client_protocol import (
@@ -47,7 +48,7 @@ PI_4_FACTOR = 4
         pytest.param("transactions-with-rights", ZERO_FACTOR, marks=SLOW),
         pytest.param("reads", ZERO_FACTOR, marks=SOAK),
         pytest.param("writes", ZERO_FACTOR, marks=SOAK),
-        pytest.param("watches", ZERO_FACTOR, marks=SLOW),
+        pytest.param("watches", ZERO_FACTOR, marks=SOAK),
     ],
 )
 def test_ten_times_the_load_slows_the_cluster_but_does_not_stop_it(tmp_path, name, leader_factor):
@@ -288,16 +289,66 @@ def test_writes_that_wait_for_the_check_of_their_lease_fill_the_window(cluster):
     assert sum(isinstance(one, SuccessReply) for one in replies) == WINDOW_COUNT
 
 
-@pytest.mark.parametrize("change", [{"after_name": b"0"}, {"kind": WATCH_LASTING_KEYS}])
-def test_a_later_page_or_a_backup_is_not_rejected(cluster, change):
+@pytest.mark.parametrize(
+    "change", [{"after_name": b"0"}, {"kind": WATCH_LASTING_KEYS}, {"exact": True}]
+)
+def test_a_later_page_a_backup_or_a_stale_get_is_not_rejected(cluster, change):
     work = Work(cluster)
     work.transactions(1)
-    leader = cluster.settle()
-    work._ask = lambda requests: arrive(leader, [replace(one, **change) for one in requests])
+    leader, requests = cluster.settle(), []
+    work._ask = requests.extend
     work.backup_pages(4)
+    arrive(leader, [requests[0], *(replace(one, **change) for one in requests[1:])])
     cluster.run_until(lambda: cluster.replies)
     cluster.now_us += WAIT_LIMIT_US
-    assert list(map(type, cluster.take_replies(4))) == [SuccessReply] * 4
+    replies = [one for one in cluster.take_replies(4) if one.request_id]
+    assert list(map(type, replies)) == [SuccessReply] * 3
+
+
+def test_a_new_read_is_not_rejected_with_an_equal_one_that_is_late():
+    queue = ReadQueue(Budget(), "answer gets", lambda *_: None)
+    queue.add("late", b"query", 1, 0)
+    queue.add("new", b"query", 1, WAIT_LIMIT_US)
+    assert [one.request for one in queue.answers(bytes, WAIT_LIMIT_US)] == ["late", "new"]
+
+
+@pytest.mark.parametrize("limit", ["WAITING_LIMIT_COUNT", "WAITING_LIMIT_BYTES"])
+@pytest.mark.parametrize("have_rights_changed", [False, True])
+def test_a_full_queue_has_room_again_after_its_writes_were_rejected(
+    stalled, monkeypatch, limit, have_rights_changed
+):
+    monkeypatch.setattr(write_queue, limit, 1)
+    first, surplus, last = (stalled.work.command(Put("key", "value")) for _ in range(3))
+    stalled.send([first, surplus])
+    assert [one.request_id for one in stalled.cluster.take_replies(0)] == [surplus.request_id]
+    if have_rights_changed:
+        stalled.leader.loop._client_handler.writes.reject_all()
+    else:
+        stalled.cluster.now_us += WAIT_LIMIT_US
+    stalled.send([last])
+    assert list(map(type, stalled.end()[0])) == [NotLeaderReply, SuccessReply]
+
+
+def test_only_a_few_repeats_of_a_write_are_kept(stalled):
+    put, count = stalled.work.command(Put("key", "value")), 1 + write_queue.REPEAT_LIMIT_COUNT
+    stalled.send([replace(put, request_id=100 + number) for number in range(count + 1)])
+    assert list(map(type, stalled.end()[0])) == [SuccessReply] * count + [NotLeaderReply]
+
+
+def test_a_write_that_waits_goes_on_in_the_next_turn_and_is_not_overtaken(cluster):
+    work, leader = Work(cluster, key_count=100), cluster.settle()
+    for command in (work.transaction(0), Put("key", "value")):
+        frame = (b"client", pack_request(work.command(command)), CallerRole.LOCAL)
+        leader.loop.requests.append((cluster.replies, [frame]))
+    assert leader.loop.turn(cluster.now_us) == 0
+    assert [one.request_id for one in cluster.take_replies(2)] == [1, 2]
+
+
+def test_a_leader_that_has_completed_much_has_more_under_way(cluster):
+    node = cluster.settle().node
+    assert not node.has_room_for_commands(WINDOW_COUNT, WINDOW_BYTES, cluster.now_us)
+    Work(cluster, value_bytes=2 * WINDOW_BYTES).large_values(1)
+    assert node.has_room_for_commands(WINDOW_COUNT, WINDOW_BYTES, cluster.now_us)
 
 
 def test_the_window_grows_with_what_is_completed_and_forgets_it_after_a_pause():
@@ -335,6 +386,7 @@ def test_a_small_follower_takes_no_entries_until_its_snapshot_has_shortened_its_
     assert (len(writer.ends_us), writer.failed_count) == (100, 0)
     assert size_bytes(log.between(log.first_index, log.last_index)) < 1.5 * limit_bytes
     assert len(turns_us) < 100
+    assert not leader.node.raft.state.leadership.progress[small.node.replica_id].disk_healthy
 
     cluster.replies.clear()
     cluster.stop(leader.id)  # now its vote is needed

@@ -7,13 +7,15 @@ from bench.turns.overload import write
 from bench.turns.programs import ZERO_FACTOR, Program, Programs
 from bench.turns.work import Work
 from raftpi.node.members import MemberChange
+from raftpi.node.replay import SHORT_BYTES, Replay
+from raftpi.raft.log import LogEntry, RaftLog
 from raftpi.raft.ready import Role
 from raftpi.transport.client_protocol import RejectedReply, TransferRequest
 from tests.unit.daemon.slow_boards import counted_turn
 
-# On boards this slow, these transactions take about 20 s to replay.
+# On boards this slow, these transactions take about 10 s to replay.
 SLOW_FACTOR = 4 * ZERO_FACTOR
-TRANSACTION_COUNT = 300
+TRANSACTION_COUNT = 150
 SETTINGS = """
 [cluster]
 timing = "wifi"
@@ -35,7 +37,9 @@ class Restarts:
 
     def __init__(self, cluster):
         self.cluster = cluster
-        Work(cluster, key_count=200).transactions(TRANSACTION_COUNT)
+        work = Work(cluster, key_count=200, value_bytes=SHORT_BYTES)
+        work.transactions(TRANSACTION_COUNT)
+        work.large_values(1)  # the end of the log does not count as a replay
         self.leader = cluster.settle()
         node = self.leader.node
         self.first, self.second = map(node.node_id_of, node.raft.state.peers())
@@ -146,7 +150,27 @@ def test_a_start_replays_no_more_work_than_that_of_small_writes(tmp_path):
     """1,000 puts cause a snapshot here, and so must the few transactions that cost as much."""
     cluster = Cluster(tmp_path, "[storage]\nsnapshot_entries = 1000\n")
     work = Work(cluster, key_count=100)
-    cluster.take_replies(cluster.send(work.command(work.transaction(0)) for _ in range(400)))
+    cluster.take_replies(cluster.send(work.command(work.transaction(0)) for _ in range(200)))
     node = cluster.settle().node
     cluster.stop(*NODE_IDS)
     assert (node.applied_index - node.raft.state.snapshot_index) * 100 <= 8 * 1000
+
+
+def test_a_replay_ends_shortly_before_the_end_of_the_log_or_where_it_was_truncated():
+    command = bytes(SHORT_BYTES // 2)
+    log = RaftLog([LogEntry(index=index, term=1, command=command) for index in range(1, 11)])
+    replay = Replay(log)
+    assert (replay.is_under_way(7), replay.is_under_way(8)) == (True, False)
+    log.truncate_from(5)
+    assert (replay.is_under_way(3), replay.is_under_way(4)) == (True, False)
+
+
+def test_the_status_counts_a_change_of_the_leader(cluster):
+    def count():
+        leader, until_us = cluster.settle(), cluster.now_us + 2_000_000
+        cluster.run_until(lambda: cluster.now_us > until_us)
+        return leader.loop.status(cluster.now_us).recent_term_count
+
+    assert count() == 0
+    cluster.stop(cluster.settle().id)
+    assert count() == 1

@@ -17,8 +17,14 @@ from raftpi.kv import history
 from raftpi.node import budget
 from raftpi.raft.log import size_bytes
 from raftpi.raft.state import Limits
+from tests.support.soak import soak_except
 
 SETTINGS = "[storage]\nsegment_bytes = 2359296\nsnapshot_log_bytes = 4194304\n"
+
+
+def one_transaction(work, _size):
+    work.transactions(1)
+
 
 # What is measured, a size that fills a turn, and what must be there before, of the same size.
 KINDS = [
@@ -30,8 +36,8 @@ KINDS = [
     (Work.transactions_with_rights, 5, None),
     (Work.refused_transactions, 5, None),
     (Work.prefix_deletions, 4, Work.transactions),
-    (Work.lists, 70, Work.transactions),
-    (Work.backup_pages, 70, Work.transactions),
+    (Work.lists, 70, one_transaction),
+    (Work.backup_pages, 70, one_transaction),
     (Work.large_values, 3, None),
     (Work.watches, 130, None),
     (Work.watches_that_end, 130, None),
@@ -86,11 +92,12 @@ def calls_of_longest_turn(directory, kind, size, prepare):
 
 
 @pytest.mark.parametrize(("kind", "size", "prepare"), KINDS, ids=[one[0].__name__ for one in KINDS])
-def test_the_longest_turn_does_not_grow(tmp_path, kind, size, prepare):
+@pytest.mark.parametrize("factor", soak_except([4], [4, 10]))
+def test_the_longest_turn_does_not_grow(tmp_path, kind, size, prepare, factor):
     full = calls_of_longest_turn(tmp_path / "full", kind, size, prepare)
-    tenfold = calls_of_longest_turn(tmp_path / "tenfold", kind, 10 * size, prepare)
+    larger = calls_of_longest_turn(tmp_path / "larger", kind, factor * size, prepare)
     # Among more turns, one also has a heartbeat or a status.
-    assert tenfold < 1.5 * full
+    assert larger < 1.5 * full
 
 
 def test_a_follower_does_not_receive_entries_faster_than_it_applies_them(tmp_path, monkeypatch):

@@ -314,3 +314,4 @@ def test_a_held_command_waits_for_a_stalled_commit_without_work(lease_reads, los
         (OutcomeUnknown, NotLeader) if loses_leadership else (CommandCommitted, RequestRejected)
     )
     assert tuple(map(type, board.outcomes)) == answered
+    assert board.node._requests._waiting_bytes() == 0

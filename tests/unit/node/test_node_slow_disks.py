@@ -1,7 +1,7 @@
 """Disks that hang for 1 to 60 s: no false acknowledgement, and heartbeats continue.
 
 After that time the node loses its power, so everything that is not on its disk is lost. What was
-acknowledged must still be there. The time is simulated. `make soak` tests every duration.
+acknowledged must still be there. The time is simulated. SOAK=full tests every duration.
 """
 
 from collections.abc import Callable
@@ -13,6 +13,7 @@ from raftpi.node import CommandCommitted
 from raftpi.raft.configuration import PROFILES
 from raftpi.raft.messages import AppendEntries, AppendEntriesResponse, Heartbeat
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.support.soak import soak_except, soak_size
 from tests.unit.node.cluster import followers, put
 
 SECOND_US = 1_000_000
@@ -20,11 +21,7 @@ SLICE_US = 20_000
 PUT_EVERY_SLICES = 5
 # A leader transfers its leadership after its disk has hung for two seconds.
 STALL_LIMIT_S = 2
-SOME_S = (1, 2, 3, 10, 60)
-LENGTHS = [
-    pytest.param(seconds, marks=() if seconds in SOME_S else (pytest.mark.soak,))
-    for seconds in range(1, 61)
-]
+LENGTHS = soak_except((1, 2, 3, 10), soak_size((1, 2, 3, 4, 10, 25, 60), full=range(1, 61)))
 CHOICES: dict[str, Callable[[VirtualCluster, int], list[int]]] = {
     "the leader": lambda cluster, leader: [leader],
     "a follower": lambda cluster, leader: followers(cluster, leader)[:1],

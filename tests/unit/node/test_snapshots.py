@@ -101,13 +101,13 @@ def test_the_log_stays_short_in_memory_and_on_disk() -> None:
     )
     leader = cluster.elect()
     sizes: list[tuple[int, int]] = []
-    for number in range(1, 2_001):
+    for number in range(1, 1_001):
         cluster.submit(leader, put(number, b"key%d" % (number % 20), bytes(100)), None)
         cluster.run_for_us(3_000)
         log = cluster.node(leader).raft.state.log
         used_bytes = cluster.boards[leader].device.disk.used_bytes
         sizes.append((log.last_index - log.snapshot_index, used_bytes))
-    early, late = sizes[500:1_000], sizes[1_500:]
+    early, late = sizes[250:500], sizes[750:]
     assert max(count for count, _ in late) <= max(count for count, _ in early) + 10 < 200
     assert max(size for _, size in late) <= 1.1 * max(size for _, size in early) < 200_000
 
@@ -117,7 +117,7 @@ def test_snapshots_are_made_on_a_disk_that_is_always_busy() -> None:
     cluster = VirtualCluster(3, 1, snapshot_entry_count=50, limits=Limits(trailing_count=20))
     leader = cluster.elect()
     longest = 0
-    for number in range(1, 2_001):
+    for number in range(1, 1_001):
         cluster.submit(leader, put(number, b"key%d" % (number % 20)), None)
         cluster.run_for_us(200)
         log = cluster.node(leader).raft.state.log

@@ -1,0 +1,94 @@
+"""What the parts of a real daemon find reaches its status, its journal and its clients."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from raftpi.daemon import backups, board_files
+from raftpi.daemon.network_monitor import NetworkMonitor
+from raftpi.node import NodeEvent
+from raftpi.node.write_queue import WriteQueue
+from raftpi.storage.scrub import ScrubStep
+from raftpi.system import clock
+from raftpi.system.damage_record import DAMAGE_RECORD, read_damage
+from raftpi.system.durations import DAY_US
+from raftpi.transport.client_protocol import CallerRole, DiscoverRequest, pack_request, unpack_reply
+from raftpi.transport.peer_sockets import PeerSockets
+from tests.unit.daemon.one_daemon import OneDaemon
+
+
+@pytest.fixture
+def daemon(tmp_path):
+    return OneDaemon(tmp_path)
+
+
+def test_damage_is_recorded_at_once_and_at_the_stop_and_a_reload_sees_its_end(daemon, monkeypatch):
+    monkeypatch.setattr(board_files, "LOOK_S", 3600)
+    monkeypatch.setattr(board_files, "CLOSE_S", 60)
+    data = daemon.config.node.data
+
+    def steps():
+        daemon.node.scrubbing.done(ScrubStep(corruption="first"), clock.now_us())
+        daemon.skip(1_000_000)
+        yield lambda: read_damage(data) == (1, "first")
+        assert daemon.status().scrub.unacknowledged_count == 1
+        (data / DAMAGE_RECORD).unlink()
+        daemon.loop.request_reload()
+        yield lambda: daemon.status().scrub.unacknowledged_count == 0
+        daemon.node.scrubbing.done(ScrubStep(corruption="second"), clock.now_us())
+
+    daemon.run(steps)
+    assert read_damage(data) == (1, "second")
+
+
+def test_the_status_tells_of_missing_backups_and_certificates(daemon, tmp_path, monkeypatch):
+    daemon.configure(
+        f'[backup]\ndirectory = "{tmp_path}/usb"\n'
+        f'[web]\ncertificate = "{tmp_path}/web.crt"\ncertificate_key = "{tmp_path}/web.key"\n'
+    )
+    monkeypatch.setattr(backups, "_age_us", lambda path: DAY_US * (path == str(daemon.config_path)))
+
+    def steps():
+        yield lambda: f"{tmp_path}/usb" in daemon.status().backup_failure
+        assert daemon.status().backup_expected_us >= DAY_US
+        assert "web.crt" in daemon.status().certificate_failure
+
+    daemon.run(steps)
+
+
+def test_a_fault_of_the_network_is_in_the_journal(daemon, monkeypatch):
+    event = NodeEvent(text="has no address", severity="warning", fields={})
+    monkeypatch.setattr(NetworkMonitor, "check", lambda *_: [event])
+    daemon.run(tuple)
+    assert any(event.text in line for line in daemon.lines())
+
+
+def test_a_client_learns_the_addresses_of_the_peers(daemon, monkeypatch):
+    addresses, client = (("pi2.local", "127.0.0.2"),), Mock(**{"send.return_value": ()})
+    monkeypatch.setattr(PeerSockets, "last_good_addresses", lambda _: addresses)
+
+    def steps():
+        frame = (b"", pack_request(DiscoverRequest(request_id=1)), CallerRole.LOCAL)
+        daemon.loop.requests.append((client, [frame]))
+        yield lambda: client.send.called
+
+    daemon.run(steps)
+    [(_, reply)] = client.send.call_args.args[0]
+    assert unpack_reply(reply).addresses == addresses
+
+
+def test_waiting_writes_are_rejected_only_if_a_reload_changes_the_rights(daemon, monkeypatch):
+    monkeypatch.setattr(WriteQueue, "reject_all", reject_all := Mock())
+    keyring = Mock(credentials="old", access={}, must_reload=lambda: False)
+    files = ["old", "new"]
+
+    def steps():
+        loop = daemon.loop
+        loop._keyring = keyring
+        loop._reload_keys = lambda: setattr(keyring, "credentials", files.pop(0))
+        for count in range(2):
+            loop.request_reload()
+            yield lambda: not loop._reload_asked
+            assert reject_all.call_count == count
+
+    daemon.run(steps)
