@@ -115,8 +115,10 @@ class _Survey:
             return self._first_due_us
         if self._others_us is not None:
             return self._first_answer_us + self._others_us
+        # While the others have a leader, an answer without one may be that of a replaced board.
+        answered = {one.id for one in self.statuses.values() if one.leader} or self.statuses
         is_heard = any(
-            peer.id not in self.statuses and 0 <= peer.heard_us_ago < HEARD_US
+            peer.id not in answered and 0 <= peer.heard_us_ago < HEARD_US
             for status in self.statuses.values()
             for peer in status.peers
         )

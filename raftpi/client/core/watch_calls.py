@@ -499,6 +499,7 @@ def _ask(
 
     Raises Refused.
     """
+    caller.follow_members()
     now_us = caller.now_us()
     request = replace(request, request_id=caller.next_id())
     caller.send(state.endpoint, request, now_us)

@@ -178,6 +178,13 @@ def test_a_client_that_only_waits_fetches_the_keys_too(boards, make_client, use,
             lease.check()
 
 
+def test_a_watch_has_the_keys_with_its_first_event(boards, make_client):
+    write_trust(boards.trust_file, replace(boards.trust, nodes=boards.trust.nodes[:1]))
+    with make_client(key=boards.key_file) as client:
+        assert client.watch("k", after=0).wait(30).is_reset
+    assert boards.saved_trust() == boards.trust
+
+
 @pytest.mark.parametrize("reason", ["board", "link", "owner"])
 def test_a_file_that_is_not_the_users_is_named(
     boards: Boards,
