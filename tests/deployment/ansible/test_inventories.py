@@ -39,14 +39,9 @@ def run_render(ansible: Run, inventory: Path) -> tuple[int, str]:
     return done.returncode, " ".join((done.stdout + done.stderr).split())
 
 
-@pytest.mark.parametrize(
-    "data",
-    [codecs.BOM_UTF8 + TEXT.encode(), TEXT.replace("\n", "\r\n").encode()],
-    ids=["byte order mark", "CRLF"],
-)
-def test_the_usual_forms_of_windows_are_read(ansible: Run, tmp_path: Path, data: bytes) -> None:
+def test_the_usual_forms_of_windows_are_read(ansible: Run, tmp_path: Path) -> None:
     path = tmp_path / "inventory.yml"
-    path.write_bytes(data)
+    path.write_bytes(codecs.BOM_UTF8 + TEXT.replace("\n", "\r\n").encode())
     code, printed = run_render(ansible, path)
     assert code == 0, printed
     assert "tcp://10.0.0.1:7101" in (tmp_path / "pi1-raftpi.toml").read_text()

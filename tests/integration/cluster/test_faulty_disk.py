@@ -182,8 +182,9 @@ def cut_the_power(
             pause.wait(0.2 * chance.random())
             device.cut_power(chance)
             cluster.kill(ILL)
-        device.power_up()
-        cluster.start_node(ILL)
+            # Inside the block, so that the last writes need not wait for their timeout.
+            device.power_up()
+            cluster.start_node(ILL)
         wait_until_whole(cluster)
         assert writes.missing() == {}
     said = cluster.log(ILL).read_text(encoding="utf-8", errors="replace")
