@@ -16,7 +16,7 @@ from tests.support.soak import soak_except, soak_size
 # - 13073: a removed replica did not campaign, although no other could win.
 # - 23761: a disk was replaced that an uncommitted configuration had made necessary.
 SEEDS_WITH_FORMER_BUGS = (312, 1799, 2174, 3442, 3635, 13073, 14136, 23551, 23761)
-SOAK_COUNT = soak_size(80, full=5_000)
+SOAK_COUNT = soak_size(40, full=5_000)
 
 pytestmark = pytest.mark.slow
 

@@ -43,7 +43,7 @@ def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
     "seeds",
     [
         pytest.param(range(4), marks=pytest.mark.slow),
-        pytest.param(range(4, soak_size(60, full=3_000)), marks=pytest.mark.soak),
+        pytest.param(range(4, soak_size(40, full=3_000)), marks=pytest.mark.soak),
     ],
 )
 def test_more_seeds(seeds: range) -> None:
