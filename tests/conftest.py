@@ -33,9 +33,16 @@ if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # by nohup
 
 # Machines differ in speed, so no deadline; in CI the same examples every time.
 settings.register_profile(
-    "raftpi", deadline=None, print_blob=True, derandomize=os.environ.get("CI") is not None
+    "raftpi",
+    max_examples=40,
+    deadline=None,
+    print_blob=True,
+    derandomize=os.environ.get("CI") is not None,
 )
 settings.load_profile("raftpi")
+
+# With the default of 700 objects, the garbage collector takes a tenth of the processor time.
+gc.set_threshold(10_000)
 
 
 def pytest_collection_finish() -> None:

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import msgpack
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftpi.command import (
@@ -185,7 +185,6 @@ def test_any_bytes_raise_nothing_but_a_protocol_error(
 
 @pytest.mark.parametrize("unpack", UNPACKERS)
 @given(structure=STRUCTURES | st.lists(STRUCTURES, max_size=6))
-@settings(max_examples=40)
 def test_any_structure_raises_nothing_but_a_protocol_error(
     unpack: Callable[[bytes], object], structure: object
 ) -> None:

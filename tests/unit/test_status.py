@@ -5,7 +5,7 @@ from dataclasses import fields, replace
 
 import msgpack
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftpi.errors import ProtocolError
@@ -103,7 +103,6 @@ FIELDS: dict[str, object] = msgpack.unpackb(pack_status(STATUS))
 
 
 @given(STATUSES)
-@settings(max_examples=40)
 def test_a_status_is_decoded_as_it_was_encoded(status: NodeStatus) -> None:
     assert unpack_status(pack_status(status)) == status
 
@@ -174,7 +173,6 @@ def test_any_structure_raises_nothing_but_a_protocol_error(structure: object) ->
 
 
 @given(name=st.sampled_from(sorted(FIELDS)), structure=STRUCTURES | st.lists(STRUCTURES))
-@settings(max_examples=40)
 def test_any_changed_field_raises_nothing_but_a_protocol_error(
     name: str, structure: object
 ) -> None:
@@ -209,7 +207,6 @@ def test_entry_times_are_decoded_as_they_were_encoded(times: EntryTimes) -> None
 
 
 @given(STRUCTURES, st.sampled_from([field.name for field in fields(EntryTimes)]))
-@settings(max_examples=40)
 def test_malformed_entry_times_raise_nothing_but_a_protocol_error(
     structure: object, name: str
 ) -> None:

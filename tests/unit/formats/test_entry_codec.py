@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import msgpack
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftpi.errors import ProtocolError
@@ -152,7 +152,6 @@ def test_any_value_of_a_field_raises_only_a_protocol_error(name: str, structure:
 
 
 @given(timing=st.lists(STRUCTURES, max_size=4), member=st.lists(STRUCTURES, max_size=5))
-@settings(max_examples=40)
 def test_any_timing_or_member_raises_only_a_protocol_error(
     timing: list[object], member: list[object]
 ) -> None:

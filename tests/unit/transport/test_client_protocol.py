@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import msgpack
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftpi.errors import ProtocolError
@@ -127,7 +127,6 @@ def test_a_reply_is_unpacked_as_it_was_packed(reply: Reply) -> None:
         st.lists(garbage, max_size=8),
     )
 )
-@settings(max_examples=40)
 def test_any_bytes_are_a_request_or_reply_or_a_protocol_error(data: bytes) -> None:
     with suppress(ProtocolError):
         pack_request(unpack_request(data))

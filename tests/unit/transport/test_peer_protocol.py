@@ -186,7 +186,6 @@ def test_any_fields_are_a_frame_or_a_protocol_error(code: int, items: list[objec
 
 
 @given(messages, st.data())
-@settings(max_examples=40)
 def test_frames_with_one_other_field_are_a_frame_or_a_protocol_error(
     message: Message | Hello, data: st.DataObject
 ) -> None:
