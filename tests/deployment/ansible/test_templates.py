@@ -24,12 +24,14 @@ def rendered(ansible: Run, tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("rendered")
     wheel = directory / "raftpi-9.9-py3-none-any.whl"
     wheel.write_bytes(b"")
-    done = render(ansible, directory, raftpi_wheel=str(wheel))
+    done = render(ansible, directory, all_files=True, raftpi_wheel=str(wheel))
     assert done == 0
     return directory
 
 
-def render(ansible: Run, directory: Path, **variables: object) -> int:
+def render(ansible: Run, directory: Path, *, all_files: bool = False, **variables: object) -> int:
+    if not all_files:  # each takes half a second
+        variables["wanted"] = ["pi4-raftpi.toml", "pi4-trusted.toml"]
     given = variables | {
         "directory": str(directory),
         "role_directory": str(ROLE),

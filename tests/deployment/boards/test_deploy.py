@@ -33,11 +33,14 @@ def test_a_second_run_changes_nothing(cluster: BoardCluster, leader: int) -> Non
     timed_run(cluster, "site.yml again, nothing to do")
 
 
+@pytest.mark.soak
 def test_check_mode_finds_nothing_to_do(cluster: BoardCluster, leader: int) -> None:
     timed_run(cluster, "site.yml --check --diff", "--check", "--diff")
 
 
-@pytest.mark.parametrize("options", [("--check",), ()], ids=["check", "run"])
+@pytest.mark.parametrize(
+    "options", [pytest.param(("--check",), marks=pytest.mark.soak), ()], ids=["check", "run"]
+)
 def test_no_release_is_installed_that_cannot_read_the_data(
     cluster: BoardCluster, leader: int, tmp_path: Path, options: tuple[str, ...]
 ) -> None:

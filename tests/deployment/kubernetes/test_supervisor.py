@@ -94,6 +94,7 @@ def test_a_client_with_the_secret_for_one_replica_does_not_need_the_first_pod(po
     wait_until(lambda: shown_online() == [False, True, True], "status shows the stopped pod")
 
 
+@pytest.mark.soak
 def test_the_members_follow_the_replicas_and_old_volumes_join_again(pods):
     found(pods, 3)
     if pods.statuses()[3].role != "leader":
@@ -167,6 +168,7 @@ def test_the_founding_follows_the_replicas_and_the_record(pods):
     assert pods.recorded() != first
 
 
+@pytest.mark.soak
 def test_after_a_restore_the_others_join_with_old_data_or_without(pods):
     found(pods, 3)
     saved = backup(pods)
@@ -219,6 +221,7 @@ def test_old_volumes_of_a_restored_cluster_serve_nobody_and_join_the_recorded_on
     assert copies(pods, 2) == copies(pods, 3) == ["set-aside-1"]
 
 
+@pytest.mark.soak
 def test_repairs_run_while_the_daemon_is_stopped(pods):
     found(pods, 3)
     recover = ("recover", "--new-cluster", "--lost", "kv-1", "kv-2")

@@ -71,6 +71,7 @@ def test_without_a_quorum_a_write_is_not_committed(open_dashboard: OpenDashboard
     expect(dashboard.run("SET quorum back")).to_contain_text("Committed (")
 
 
+@pytest.mark.soak
 def test_a_rogue_node_returns_without_an_election(open_dashboard: OpenDashboard) -> None:
     dashboard = open_dashboard()
     dashboard.expect_healthy()
@@ -82,6 +83,7 @@ def test_a_rogue_node_returns_without_an_election(open_dashboard: OpenDashboard)
     expect(counterfactual).to_contain_text("without pre-vote")
 
 
+@pytest.mark.soak
 def test_a_reloaded_page_shows_the_running_drill(open_dashboard: OpenDashboard) -> None:
     dashboard = open_dashboard()
     dashboard.expect_healthy()
@@ -109,6 +111,7 @@ def test_a_drill_can_be_started_and_ended_with_the_keyboard(open_dashboard: Open
     expect(dashboard.verdict).to_be_visible(timeout=RESULT_TIMEOUT_MS)
 
 
+@pytest.mark.soak
 def test_a_minority_rejects_writes_and_catches_up_later(
     open_dashboard: OpenDashboard, take_screenshot: TakeScreenshot
 ) -> None:

@@ -88,6 +88,7 @@ def test_a_hidden_page_gives_its_place_to_others(
     expect(dashboard.headline).to_contain_text("leads")
 
 
+@pytest.mark.soak
 def test_a_long_list_says_that_there_are_more_keys(
     cluster: LocalCluster, open_dashboard: Callable[..., Dashboard]
 ) -> None:

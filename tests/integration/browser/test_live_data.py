@@ -68,6 +68,7 @@ def test_the_holder_of_a_lock_is_shown(open_dashboard: OpenDashboard, client: Cl
 
 
 @pytest.mark.parametrize("closes_page", [False, True])
+@pytest.mark.soak
 def test_the_sensor_removes_its_key(
     open_dashboard: OpenDashboard, client: Client, closes_page: bool
 ) -> None:
@@ -84,6 +85,7 @@ def test_the_sensor_removes_its_key(
     assert [entry.key for entry in client.list()] == [b"sensor/temperature"]
 
 
+@pytest.mark.soak
 def test_thousands_of_keys_do_not_slow_the_page(
     open_dashboard: OpenDashboard, client: Client
 ) -> None:

@@ -56,7 +56,9 @@ GEVENT = "import gevent.monkey; gevent.monkey.patch_all()"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("start", ["", GEVENT], ids=["threads", "greenlets"])
+@pytest.mark.parametrize(
+    "start", ["", pytest.param(GEVENT, marks=pytest.mark.soak)], ids=["threads", "greenlets"]
+)
 def test_the_lock_is_kept_and_the_files_are_given_back(steady, start):
     command = [sys.executable, "-c", start + PROGRAM, *steady.endpoints()]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)

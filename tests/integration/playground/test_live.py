@@ -357,6 +357,7 @@ def test_nodes_and_seed_that_began_no_run_are_not_shown_for_the_next(live: LiveP
 # --- time ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.soak
 def test_after_a_rewind_the_same_action_gives_the_same_run(live: LivePage) -> None:
     before = live.sentence.inner_text()
 
@@ -564,6 +565,7 @@ def test_a_wrong_file_is_explained_while_a_run_still_opens(live: LivePage) -> No
     expect(live.notice).to_have_text("This file is not a recording of raftpi.")
 
 
+@pytest.mark.soak
 def test_a_failure_of_the_worker_is_told(
     visit: Callable[..., Visitor], server: StaticServer
 ) -> None:
@@ -596,6 +598,7 @@ def test_a_lesson_fits_on_stages_and_phones(
 
 
 @pytest.mark.parametrize(("width", "height"), [(390, 664), (844, 390), (1024, 768), (1280, 720)])
+@pytest.mark.soak
 def test_nothing_covers_a_lesson_on_low_displays(live: LivePage, width: int, height: int) -> None:
     page = live.page
     page.set_viewport_size({"width": width, "height": height})
@@ -613,6 +616,7 @@ def test_nothing_covers_a_lesson_on_low_displays(live: LivePage, width: int, hei
 
 
 @pytest.mark.parametrize("name", ["figure-8", "log-repair"])
+@pytest.mark.soak
 def test_a_lesson_can_be_read_from_a_projector(live: LivePage, name: str) -> None:
     page = live.page
     page.set_viewport_size({"width": 1280, "height": 720})

@@ -40,7 +40,7 @@ SIMULATE = """
 import json
 from raftpi.verification.sim.run import run_seed
 from raftpi.verification.sim.plan import PlanOverrides
-json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in {seeds}])
+json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 in (1, 2))).digest for seed in {seeds}])
 """
 # Runs each of the Python programs in a worker of its own.
 START_SIMULATIONS = """async (programs) => {
@@ -99,7 +99,7 @@ def test_what_was_confirmed_survives_the_leader_and_a_reload(visit: Visit) -> No
     assert set(keys) == {*before, *after}
 
 
-@pytest.mark.parametrize("display", soak_except(["light", "phone"], DISPLAYS))
+@pytest.mark.parametrize("display", soak_except(["phone"], DISPLAYS))
 def test_a_visitor_kills_the_leader_and_reads_what_happens(
     visit: Visit, display: str, tmp_path: Path
 ) -> None:
@@ -136,6 +136,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     assert not accessibility_problems(page)
 
 
+@pytest.mark.soak
 def test_without_a_majority_nobody_leads(visit: Visit) -> None:
     page = visit().page
     expect_healthy(page)
@@ -169,6 +170,7 @@ def test_a_second_window_takes_over_a_node_and_is_closed(visit: Visit) -> None:
 
 
 @pytest.mark.parametrize("secure", [True, False], ids=["localhost", "plain-http"])
+@pytest.mark.soak
 def test_a_second_window_finds_a_leader_while_the_first_is_frozen(
     visit: Visit, server: StaticServer, secure: bool
 ) -> None:
@@ -203,6 +205,7 @@ def test_it_works_without_a_network_once_loaded(visit: Visit, server: StaticServ
     expect_healthy(visitor.page)
 
 
+@pytest.mark.soak
 def test_the_number_of_nodes_can_be_changed_and_all_data_deleted(visit: Visit) -> None:
     visitor = visit()
     page = visitor.page
@@ -222,13 +225,14 @@ def test_the_number_of_nodes_can_be_changed_and_all_data_deleted(visit: Visit) -
     assert visitor.run("return await keysWith('old')") == []
 
 
+@pytest.mark.soak
 def test_it_starts_without_the_snapshot(visit: Visit, server: StaticServer) -> None:
     # A snapshot of another version of Pyodide looks like this to the page.
     server.replacements["snapshot.bin"] = b""
     expect_leader(visit().page, timeout_ms=60_000)  # it has to compile all modules
 
 
-@pytest.mark.parametrize("seed_count", soak_except([4], [4, soak_size(8, full=20)]))
+@pytest.mark.parametrize("seed_count", soak_except([2], [2, soak_size(8, full=20)]))
 def test_simulated_runs_are_the_same_as_with_cpython(
     visit: Visit, server: StaticServer, seed_count: int
 ) -> None:
@@ -237,6 +241,8 @@ def test_simulated_runs_are_the_same_as_with_cpython(
     seeds = range(seed_count)
     # The workers go on while this process simulates the same runs.
     page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])
-    expected = [run_seed(seed, PlanOverrides(coordination=seed % 4 > 1)).digest for seed in seeds]
+    expected = [
+        run_seed(seed, PlanOverrides(coordination=seed % 4 in (1, 2))).digest for seed in seeds
+    ]
     in_page = page.evaluate("simulations")
     assert [json.loads(digests) for digests in in_page] == [expected[::2], expected[1::2]]

@@ -152,7 +152,7 @@ def flip_all(directory: Directory, mask_at: list[int], step: int = 1) -> Counter
 ROTATING = [1 << bit for bit in range(8)]
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_every_byte_with_a_flipped_bit_is_refused_or_harmless(directory: Directory) -> None:
     ends = flip_all(directory, ROTATING)
     assert ends["refused"] > 4_000
