@@ -40,7 +40,8 @@ SIMULATE = """
 import json
 from raftpi.verification.sim.run import run_seed
 from raftpi.verification.sim.plan import PlanOverrides
-json.dumps([run_seed(seed, PlanOverrides(coordination=seed % 4 in (1, 2))).digest for seed in {seeds}])
+json.dumps([run_seed(seed, PlanOverrides(coordination=0 < seed % 4 < 3)).digest
+            for seed in {seeds}])
 """
 # Runs each of the Python programs in a worker of its own.
 START_SIMULATIONS = """async (programs) => {
@@ -242,7 +243,7 @@ def test_simulated_runs_are_the_same_as_with_cpython(
     # The workers go on while this process simulates the same runs.
     page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])
     expected = [
-        run_seed(seed, PlanOverrides(coordination=seed % 4 in (1, 2))).digest for seed in seeds
+        run_seed(seed, PlanOverrides(coordination=0 < seed % 4 < 3)).digest for seed in seeds
     ]
     in_page = page.evaluate("simulations")
     assert [json.loads(digests) for digests in in_page] == [expected[::2], expected[1::2]]
