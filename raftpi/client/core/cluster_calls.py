@@ -246,7 +246,8 @@ def transfer(caller: Caller, node: int | str | None, timeout_us: int) -> Steps[N
             return caller.nodes.resolve(node) not in full
         # If the leader has changed meanwhile, another transfer could undo that.
         leader, voters = caller.nodes.leader, [one for one in working if one.standing == "voter"]
-        return any(one.id != leader and one.leader in (0, leader) for one in voters)
+        is_same = all(one.leader in (0, leader) for one in voters)
+        return is_same and any(one.id != leader for one in voters)
 
     yield from _ask_until_fit(caller, TransferCall(node, caller.nodes), can_succeed, timeout_us)
 

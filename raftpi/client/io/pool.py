@@ -5,7 +5,7 @@ import inspect
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import copy_context
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -469,7 +469,7 @@ def _is_main_thread() -> bool:
 def _may_run_code(argument: object) -> bool:
     """Return whether an argument is a function or a lazy iterable of the program."""
     return callable(argument) or (
-        isinstance(argument, Iterable) and not isinstance(argument, Sequence)
+        isinstance(argument, Iterable) and not isinstance(argument, Collection)
     )
 
 

@@ -68,6 +68,8 @@ def test_a_leader_that_was_elected_meanwhile_is_not_asked_to_leave(cluster, clie
         cluster.leader = 2
         return RejectedReply(request_id=request.request_id, reason=NOBODY)
 
+    restarted = replace(cluster.nodes[3]._status(), leader=0)
+    cluster.nodes[3]._status = lambda: restarted
     cluster.nodes[1].script = script
     with pytest.raises(Refused):
         client.transfer()
