@@ -15,6 +15,7 @@ import raftpi
 # How long a test may take before it fails, so that one that hangs is named and not the run.
 LIMIT_S = 120
 SLOW_LIMIT_S = 900
+IS_FULL_SOAK = bool(os.environ.get("SOAK"))  # see support/soak.py
 
 # Meant for the tests themselves: where the virtual boards lie, a file for their table, a browser.
 FOR_TESTS = ("RAFTPI_BENCH_HOME", "RAFTPI_PI_HOME", "RAFTPI_SHOW_TABLE", "RAFTPI_CHROMIUM")
@@ -34,7 +35,7 @@ if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # by nohup
 # Machines differ in speed, so no deadline; in CI the same examples every time.
 settings.register_profile(
     "raftpi",
-    max_examples=40,
+    max_examples=100 if IS_FULL_SOAK else 40,
     deadline=None,
     print_blob=True,
     derandomize=os.environ.get("CI") is not None,
@@ -95,7 +96,7 @@ def limit_s_of(item: pytest.Item) -> float:
     if marker is not None:
         return float(marker.args[0])
     if item.get_closest_marker("soak") is not None:
-        return 0.0
+        return 0.0 if IS_FULL_SOAK or item.get_closest_marker("boards") else 2 * SLOW_LIMIT_S
     slow = any(item.get_closest_marker(name) is not None for name in ("slow", "root"))
     return SLOW_LIMIT_S if slow else LIMIT_S
 

@@ -24,6 +24,7 @@ def cluster(tmp_path):
     cluster.stop()
 
 
+@pytest.mark.slow
 def test_a_board_that_differs_is_named(cluster, capsys):
     config = load_config(cluster.home(1) / "raftpi.toml")
 

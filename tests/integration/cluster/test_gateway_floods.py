@@ -116,6 +116,7 @@ def test_ten_thousand_slow_connections_do_not_block_other_clients(
     assert (status["leader"], status["term"]) == (leader, term)
 
 
+@pytest.mark.slow
 def test_a_request_of_a_hundred_megabytes_is_refused_and_not_stored(gateway: Gateway) -> None:
     before_bytes = gateway.resident_bytes()
     size = 100_000_000

@@ -11,6 +11,7 @@ from tests.integration.cluster.test_priority import prefer
 from tests.project.docs.show_picture import picture_of_failover
 
 
+@pytest.mark.slow
 def test_a_transfer_is_no_failover_and_no_key_stays(steady):
     command = [sys.executable, "-m", "raftpi", "show", "--dir", steady.directory]
     with (

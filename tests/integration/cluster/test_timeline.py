@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import EntryTimes
@@ -11,6 +13,7 @@ from tests.support.waiting import wait_until
 PUT_COUNT = 20
 
 
+@pytest.mark.slow
 def test_all_nodes_report_the_times_of_a_put_in_the_right_order(steady: LocalCluster) -> None:
     leader = wait_until_whole(steady)
     with Client(steady.endpoints()) as client:
@@ -39,6 +42,7 @@ def test_all_nodes_report_the_times_of_a_put_in_the_right_order(steady: LocalClu
         assert times.received_us_ago <= age_us + times.doubt_us
 
 
+@pytest.mark.slow
 def test_only_the_leader_reports_how_long_commits_take(steady: LocalCluster) -> None:
     leader = wait_until_whole(steady)
     with Client(steady.endpoints()) as client:

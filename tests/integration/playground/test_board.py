@@ -266,6 +266,7 @@ def test_three_nodes_elect_and_lose_nothing_when_the_leader_and_then_all_are_end
 
 
 @pytest.mark.parametrize("reports_too_early", [False, True])
+@pytest.mark.slow
 def test_what_was_acknowledged_survives_the_end_of_all_workers_at_any_moment(
     page: Page, reports_too_early: bool
 ) -> None:

@@ -117,6 +117,7 @@ def answering(cluster) -> None:
         node.script = refuse
 
 
+@pytest.mark.slow
 def test_the_calls_of_a_client(cluster, client) -> None:
     for method, argument in arguments_of(Client):
         print(method, argument)  # shown if it fails

@@ -240,6 +240,7 @@ def wrong_key() -> Events:
 @pytest.mark.parametrize(
     "state", [removed_while_off, two_of_four, cut_off, leaders_in_turn, wrong_key]
 )
+@pytest.mark.slow
 def test_a_state_that_lasts_for_a_day_takes_few_lines(state: Callable[[], Events]) -> None:
     events = state()
     kinds = {re.sub(r"\d+", "0", text) for _, text in events}

@@ -41,10 +41,13 @@ def long_history() -> int:
 DIGEST_OF_THE_LONG_HISTORY = 496472496
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "setting",
-    [{"PYTHONHASHSEED": "0"}, {"PYTHONHASHSEED": "4242"}, {"MSGPACK_PUREPYTHON": "1"}],
+    [
+        {"PYTHONHASHSEED": "0"},
+        pytest.param({"PYTHONHASHSEED": "4242"}, marks=pytest.mark.slow),
+        pytest.param({"MSGPACK_PUREPYTHON": "1"}, marks=pytest.mark.slow),
+    ],
 )
 def test_the_state_does_not_depend_on_hash_seed_or_decoder(
     setting: dict[str, str],

@@ -57,6 +57,7 @@ def writes_in_a_second(client_count, sync_us, delay_us, limits=None):
         (16, 500, 5_000, 0.95),
     ],
 )
+@pytest.mark.slow
 def test_waiting_gains_with_slow_disks_and_costs_little_with_a_slow_network(
     client_count, sync_us, delay_us, least_ratio
 ):

@@ -379,6 +379,7 @@ def live(disk: MemoryDisk, steps: tuple[Step, ...], number: int, account: Accoun
 
 
 @pytest.mark.parametrize("steps", [OWN, RECEIVED], ids=["own", "received"])
+@pytest.mark.slow
 def test_a_full_disk_at_any_effect_loses_nothing(steps: tuple[Step, ...]) -> None:
     number = 0
     has_struck = True

@@ -116,6 +116,7 @@ def test_a_slice_is_not_larger_than_the_limit() -> None:
     assert max(sizes) == LIMIT_BYTES
 
 
+@pytest.mark.slow
 def test_corruption_of_any_byte_in_use_is_found() -> None:
     """The message names the file and the offset."""
     whole = MemoryDisk()
@@ -301,6 +302,7 @@ def test_files_that_are_deleted_during_a_pass_are_not_reported() -> None:
 
 @pytest.mark.parametrize("keep", [0.0, 1.0])
 @pytest.mark.parametrize("kind", ["middle segment", "open segment", "newest snapshot"])
+@pytest.mark.slow
 def test_a_power_cut_during_a_repair_loses_nothing(kind: str, keep: float) -> None:
     """The corruption is still refused, or everything is recovered."""
     count = 0

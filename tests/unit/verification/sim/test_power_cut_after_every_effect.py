@@ -114,6 +114,7 @@ def try_power_cuts(node_id: int, effects: range) -> None:
 
 
 @pytest.mark.parametrize("node_id", BOARDS)
+@pytest.mark.slow
 def test_a_power_cut_after_any_effect_of_a_board_loses_nothing(
     node_id: int, uninterrupted: Scenario
 ) -> None:

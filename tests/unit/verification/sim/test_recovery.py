@@ -26,6 +26,7 @@ CASES = (
 )
 
 
+@pytest.mark.slow
 def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
     missing = list(CASES)
     for seed in SEEDS:

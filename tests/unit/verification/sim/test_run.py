@@ -61,6 +61,7 @@ def test_every_supported_python_takes_the_same_course() -> None:
         assert digests_by(str(python), "1", packages) == here, name
 
 
+@pytest.mark.slow
 def test_another_seed_takes_another_course() -> None:
     assert run_seed(3, SHORT).digest != run_seed(6, SHORT).digest
 
