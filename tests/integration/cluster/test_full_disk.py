@@ -149,6 +149,14 @@ def test_full_disks_of_a_leader_and_a_follower_lose_no_write(
     check_directories(cluster, disks)
 
 
+def put_with_known_outcome(client: Client) -> None:
+    """Write a key. The timeout may end during one of the rejected attempts, so try a few times."""
+    for _ in range(10):
+        with suppress(Timeout):
+            client.put("key", "x")
+            return
+
+
 def test_if_all_disks_are_full_commands_are_rejected_and_reads_answered(
     cluster: LocalCluster, disks: dict[int, SmallDisk]
 ) -> None:
@@ -167,7 +175,7 @@ def test_if_all_disks_are_full_commands_are_rejected_and_reads_answered(
 
             wait_until(is_full_after_write, f"the disk of pi{node_id} is full")
         with pytest.raises(Unavailable, match="disk full on pi"):
-            client.put("key", "x")
+            put_with_known_outcome(client)
         entry = client.get("before")
         assert entry is not None
         assert entry.value == b"full"
