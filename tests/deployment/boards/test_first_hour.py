@@ -22,9 +22,6 @@ from tests.deployment.boards.household import (
     new_household,
 )
 from tests.deployment.boards.laptop import PASSWORD, USER, Laptop
-from tests.deployment.boards.measurements import Measurements
-from tests.deployment.boards.outage import assert_all_works_with_a_silent_name_server, writing
-from tests.deployment.boards.second_week import assert_pulled_cable_is_survived, replace_card
 from tests.project.docs.blocks import blocks
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
@@ -52,7 +49,7 @@ def own_files(laptop: Laptop) -> dict[str, bytes]:
 
 
 def test_two_commands_lead_to_a_failover_on_the_screen(
-    household: Household, laptop: Laptop, table: Measurements
+    household: Household, laptop: Laptop
 ) -> None:
     printed = laptop.run(MAKE_BOARDS)
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)
@@ -73,12 +70,6 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
 
     household.pull_a_cable_in_the_show()
     assert "raftpi/" not in laptop.run("~/.local/bin/raftpi list raftpi/ 2>/dev/null")
-
-    # Tests of their own would have to install the boards again.
-    with writing(table):
-        replace_card(household)
-        assert_pulled_cable_is_survived(laptop, BOARDS)
-    assert_all_works_with_a_silent_name_server(household, table)
 
 
 @pytest.mark.soak

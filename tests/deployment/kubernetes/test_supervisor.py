@@ -152,6 +152,7 @@ def test_without_the_api_daemons_start_and_stop_and_no_member_changes(pods):
     pods.wait_until_whole()
 
 
+@pytest.mark.soak
 def test_the_founding_follows_the_replicas_and_the_record(pods):
     pods.set_replicas(3)
     pods.start(1)
@@ -197,6 +198,7 @@ def test_after_a_restore_the_others_join_with_old_data_or_without(pods):
     assert keys(pods) == [b"a"]
 
 
+@pytest.mark.soak
 def test_old_volumes_of_a_restored_cluster_serve_nobody_and_join_the_recorded_one(pods):
     found(pods, 1)
     assert pods.offline(1, "restore", "--force", "-", stdin=backup(pods))[0] == 0

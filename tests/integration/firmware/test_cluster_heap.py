@@ -52,7 +52,7 @@ def least_free_bytes(cluster):
 @pytest.mark.parametrize(
     ("member_count", "early_count", "late_count"),
     [
-        pytest.param(7, 60, 300, id="short-7", marks=pytest.mark.slow),
+        pytest.param(7, 60, 300, id="short-7", marks=pytest.mark.soak),
         pytest.param(5, *SOAK_PUT_COUNTS, id="long-5", marks=pytest.mark.soak),
         pytest.param(7, *SOAK_PUT_COUNTS, id="long-7", marks=pytest.mark.soak),
     ],

@@ -138,6 +138,7 @@ def test_a_run_of_the_simulator_can_be_dropped_and_played(open_page: Callable[..
     expect(page.get_by_role("button", name="Play")).to_be_visible()
 
 
+@pytest.mark.soak
 def test_a_hundred_thousand_steps(open_page: Callable[..., Page]) -> None:
     document = json.loads(path_of("rogue").read_text())
     start, count = document["steps"][0], 100_000

@@ -120,7 +120,7 @@ def test_a_violation_ends_with_1_and_names_the_command_that_replays_it(
     assert f"replay it with: raftpi sim --seed {falls}\n" in out
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_shrink_prints_a_smaller_command_that_fails(
     capsys: pytest.CaptureFixture[str], falls: int
 ) -> None:

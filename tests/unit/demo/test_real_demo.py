@@ -120,6 +120,7 @@ def test_without_a_quorum_a_write_fails(home: Path) -> None:
     assert output.rstrip().count("✓ Committed") == 2, output
 
 
+@pytest.mark.soak
 def test_a_rogue_node_causes_no_election(home: Path) -> None:
     output = piped(home, "rogue 1\nrogue 2\n")
     # One of the two may be the leader, for which the drill is rejected.
@@ -133,6 +134,7 @@ def test_a_restart_of_all_nodes_loses_nothing(home: Path) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 5, 7])
+@pytest.mark.soak
 def test_other_numbers_of_nodes(home: Path, count: int) -> None:
     output = piped(home, "SET a 1\n", "--nodes", str(count))
     assert f"/{count} acks) @ index" in output

@@ -17,7 +17,7 @@ def plan_with_full_disks(seed: int) -> SimulationPlan:
     return replace(plan, rates=(*rates, ("card-full", 2.0 / plan.time_scale)))
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_full_disks_do_no_harm_among_all_other_faults() -> None:
     full_count = again_count = 0
     for seed in SEEDS:
