@@ -83,7 +83,10 @@ def test_no_secret_is_in_the_journal_the_status_or_a_world_readable_file(
         readable = board.run(
             "find", "/etc", "/run/raftpi", "/var/lib", "-perm", "-o=r", "-type", "f"
         )
-        output += "".join(board.path(path).read_text(errors="replace") for path in readable.split())
+        root = board.path("/")
+        output += "".join(
+            (root / path.lstrip("/")).read_text(errors="replace") for path in readable.split()
+        )
         assert not any(secret in output for secret in secrets)
         modes = board.run("stat", "-c", "%a %U:%G", NODE_KEY, "/etc/raftpi/client.key").split("\n")
         assert modes[:2] == ["600 raftpi:raftpi", "640 root:raftpi"]
