@@ -11,8 +11,7 @@ from tests.integration.playground.visitor import Visitor, expect_healthy, expect
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
 FIRST_LOAD_BYTES = 16_000_000
-# About twice the medians in docs/PLAYGROUND.md, because single runs and computers differ.
-FIRST_LOAD_S, RELOAD_S, PUT_MS = 9, 6, 40
+FIRST_LOAD_S, RELOAD_S, PUT_MS = 5, 4, 20
 MEDIAN_MS = """
 const times = [];
 for (let number = 0; number < 100; number++) {
