@@ -12,6 +12,7 @@ import pytest
 
 from bench.wifi import Network
 from raftpi.client import Client, Put
+from raftpi.client.io import shared_context
 from raftpi.command import Get, pack_query, unpack_listing
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.fsck.held_state import read_held_state
@@ -191,6 +192,11 @@ def missing_keys(directory, expected):
 @pytest.fixture
 def cluster(size, tmp_path, monkeypatch):
     """Boards that are off. The test runs on the owner's computer, and a failure shows journals."""
+    # libzmq connects from its own thread. If an earlier test had started that, it would be outside
+    # the simulated network, and would try these addresses on the real one.
+    context = shared_context._make()
+    shared_context.keep_untouched(context)
+    monkeypatch.setattr(shared_context, "_context", context)
     with (
         Network(LINKS) as network,
         network.inside(COMPUTER),
