@@ -93,3 +93,23 @@ def test_the_page_of_a_healthy_cluster_has_no_warning(chromium: Browser, url: st
     drills = page.locator("raft-drills")
     expect(drills).to_have_text("Fault injection is switched off", use_inner_text=True)
     page.close()
+
+
+@pytest.mark.parametrize("scheme", ["light", "dark"])
+def test_a_phone_shows_the_health_first_and_each_state_in_its_colour(
+    chromium: Browser, url: str, scheme: str, tmp_path: Path
+) -> None:
+    colours = set()
+    for state, statuses in {
+        "healthy": [make_status(i) for i in (1, 2, 3)],
+        "needs_attention": [make_status(1), make_status(2)],
+        "down": [make_status(1, role="follower", leader=0)],
+    }.items():
+        page = open_page(chromium, url, *statuses, viewport=NARROW, color_scheme=scheme)
+        title = page.locator(f"[data-health={state}]")
+        expect(title).to_be_in_viewport()
+        assert title.bounding_box()["y"] < page.locator("raft-nodes").bounding_box()["y"]
+        colours.add(title.evaluate("title => getComputedStyle(title).color"))
+        page.screenshot(path=tmp_path / f"{state}.png", animations="disabled")
+        page.close()
+    assert len(colours) == 3
