@@ -95,3 +95,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot help itself: `raftpi status` on it says why"
+      - alert: RaftpiProblem
+        # Each board that restarts has its own id, so the restarts of an upgrade do not add up.
+        # A gateway may leave the problems out of one scrape, which must not begin the wait anew.
+        expr: max by (job, id) (max_over_time(raftpi_problem[1m]))
+        for: 7m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.id }}: `raftpi status --check` says what to do"

@@ -126,6 +126,7 @@ class DashboardFeed:
         """Stop the task and close the source of the statuses."""
         if self._task is not None:
             self._task.cancel()
+        self.health.close()
         self._source.close()
 
     async def _run(self) -> None:

@@ -14,6 +14,9 @@ from raftpi.health.problem import Problem
 # Anybody may ask, so all requests within this time share one survey.
 VALID_US = 1_000_000
 SURVEY_S = 3.0
+# While a board is off, a survey takes longer than a scrape should. Prometheus itself uses a value
+# for five minutes.
+SCRAPE_WAIT_S, RECENT_US = 0.2, 300_000_000
 
 
 class HealthCheck:
@@ -24,6 +27,7 @@ class HealthCheck:
         self._clock_us = clock_us
         self._checked_us = 0
         self._lock = asyncio.Lock()
+        self._survey: asyncio.Task[ClusterHealth] | None = None
 
     async def current(self, client: AsyncClient) -> ClusterHealth:
         """Return a result that is at most `VALID_US` old."""
@@ -37,6 +41,21 @@ class HealthCheck:
                     self.latest = ClusterHealth((problem,))
                 self._checked_us = self._clock_us()
             return self.latest
+
+    async def recent(self, client: AsyncClient) -> ClusterHealth | None:
+        """Return the current result if it comes soon, else one of the last minutes, or None.
+
+        A slow survey goes on, so that the next call has its result.
+        """
+        if self._survey is None or self._survey.done():
+            self._survey = asyncio.create_task(self.current(client))
+        await asyncio.wait([self._survey], timeout=SCRAPE_WAIT_S)
+        return self.latest if self._clock_us() - self._checked_us < RECENT_US else None
+
+    def close(self) -> None:
+        """End the survey that `recent` has left running."""
+        if self._survey is not None:
+            self._survey.cancel()
 
     def follow(self, client: AsyncClient) -> asyncio.Task[None]:
         """Forget the last result, and return a task that keeps `latest` up to date."""

@@ -15,6 +15,7 @@ from prometheus_client.core import (
 )
 from prometheus_client.registry import Collector
 
+from raftpi.health.cluster_health import ClusterHealth
 from raftpi.status import WRITE_BOUNDS_US, YEAR_US, CommitStatus, NodeStatus, SyncStatus
 
 # Counts by the values of a metric's labels.
@@ -25,16 +26,22 @@ Row = tuple[str, str, float | None]
 ROLES = ("leader", "follower", "candidate", "pre_candidate", "learner")
 
 
-def metrics_text(status: NodeStatus | None, request_counts: Counts, stream_count: int) -> bytes:
+def metrics_text(
+    status: NodeStatus | None,
+    health: ClusterHealth | None,
+    request_counts: Counts,
+    stream_count: int,
+) -> bytes:
     """Return the metrics in Prometheus' format.
 
     `request_counts` are HTTP requests by route and status code. `status` is None for a node that
-    does not answer.
+    does not answer, and `health` if it is not known.
     """
 
     class CurrentMetrics(Collector):
         def collect(self) -> Iterable[Metric]:
             yield from node_metrics(status)
+            yield _problems(health)
             yield _counter(
                 "raftpi_http_requests",
                 "HTTP requests, without those that the access control rejected.",
@@ -98,6 +105,16 @@ def node_metrics(status: NodeStatus | None) -> Iterator[Metric]:
         "Time from proposal to commit of a batch, measured by the leader.",
         status.commit,
     )
+
+
+def _problems(health: ClusterHealth | None) -> Metric:
+    family = GaugeMetricFamily(
+        "raftpi_problem", "1 for each problem of the whole cluster.", labels=("id",)
+    )
+    # Two problems may have the same id, but a series must not be repeated.
+    for problem_id in sorted({one.id for one in health.problems} if health else ()):
+        family.add_metric((problem_id,), 1)
+    return family
 
 
 def _raft_rows(status: NodeStatus) -> tuple[Row, ...]:

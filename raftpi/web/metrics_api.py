@@ -56,8 +56,9 @@ async def metrics(request: Request) -> Response:
         raise Problem(501, "metrics need the Python package prometheus-client") from error
 
     feed, state = gateway_of(request).feed, request.app.state
+    health = await feed.health.recent(gateway_of(request).client)
     feed.update()
-    text = metrics_text(feed.own_status(), state.request_counts, state.subscribers.count)
+    text = metrics_text(feed.own_status(), health, state.request_counts, state.subscribers.count)
     return Response(text, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 

@@ -107,3 +107,26 @@ tests:
           - {labels: '{alertname="RaftpiBackupOld", job="never"}', value: 1}
           - {labels: '{alertname="RaftpiBackupOld", job="gone"}', value: 1}
           - {labels: '{alertname="RaftpiCardRots", job="restarted"}', value: 1}
+
+  - name: a lasting problem is one alert until it ends, even if a scrape lacks it
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="replicas_differ:pi3"}', values: "1x20 stale 1x20 stale"}
+      - {series: 'raftpi_problem{job="raftpi", instance="pi2", id="replicas_differ:pi3"}', values: "1x20 stale 1x20 stale"}
+    alert_rule_test:
+      - alertname: RaftpiProblem
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: raftpi, id: "replicas_differ:pi3", severity: warning}
+            exp_annotations:
+              summary: "raftpi has the problem replicas_differ:pi3: `raftpi status --check` says what to do"
+      - {alertname: RaftpiProblem, eval_time: 12m}
+
+  - name: an upgrade in which each board is away for five minutes
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="silent:pi3"}', values: "1x20 stale"}
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="silent:pi2"}', values: "_x20 1x20 stale"}
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="silent:pi1"}', values: "_x40 1x20 stale"}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}

@@ -1,5 +1,6 @@
 """/metrics: the values, the table in docs/MONITORING.md, and a check with promtool."""
 
+import asyncio
 import sys
 from collections.abc import Iterator
 from dataclasses import replace
@@ -9,6 +10,7 @@ from prometheus_client.core import Metric
 from prometheus_client.parser import text_string_to_metric_families
 from starlette.testclient import TestClient
 
+from raftpi.errors import RaftpiError
 from raftpi.status import (
     WRITE_BOUNDS_US,
     CommitStatus,
@@ -136,6 +138,40 @@ def test_what_a_node_does_not_know_is_no_metric(cluster: FakeCluster, http: Test
     assert not found.keys() & {"raftpi_voters_spare", "raftpi_backup_age_seconds"}
 
 
+def problem_lines(http: TestClient) -> list[str]:
+    lines = http.get("/metrics").raise_for_status().text.splitlines()
+    return [line for line in lines if line.startswith("raftpi_problem")]
+
+
+def test_each_id_of_a_problem_is_one_series_while_it_lasts(cluster, http):
+    digests = {1: "invalid", 2: "a", 3: "b"}
+    cluster.client.statuses = [make_status(i, access={"keys": digests[i]}) for i in digests]
+    assert problem_lines(http) == ['raftpi_problem{id="keys"} 1.0']
+    cluster.client.statuses = [make_status(i) for i in digests]
+    cluster.now_us += 15_000_000
+    assert problem_lines(http) == []
+
+
+def test_a_scrape_does_not_wait_for_a_slow_survey(cluster, http):
+    answers = asyncio.Queue()
+    cluster.client.survey = lambda timeout_s: answers.get()
+    assert problem_lines(http) == []
+    http.portal.call(answers.put, [make_status(1), make_status(2)])
+    for later_us in (0, 15_000_000):
+        cluster.now_us += later_us
+        assert problem_lines(http) == ['raftpi_problem{id="silent:pi3"} 1.0']
+    cluster.now_us += DAY_US
+    assert problem_lines(http) == []
+
+
+def test_a_survey_that_fails_is_a_problem(cluster, http):
+    async def fail(timeout_s):
+        raise RaftpiError("no sockets")
+
+    cluster.client.survey = fail
+    assert problem_lines(http) == ['raftpi_problem{id="check_failed"} 1.0']
+
+
 def test_requests_are_counted_by_route_and_code(http: TestClient) -> None:
     for path in ("/healthz", "/healthz", "/client/read/a", "/client/read/b", "/nothing"):
         http.get(path)
@@ -160,6 +196,7 @@ def test_promtool_finds_no_problem(
     cluster: FakeCluster, http: TestClient, busy: NodeStatus
 ) -> None:
     cluster.publish(busy)
+    cluster.client.statuses.pop()
     assert promtool("check", "metrics", text=http.get("/metrics").text) == ""
 
 
@@ -167,6 +204,7 @@ def test_the_documentation_lists_every_metric(
     cluster: FakeCluster, http: TestClient, busy: NodeStatus
 ) -> None:
     cluster.publish(busy)
+    cluster.client.statuses.pop()
     http.get("/healthz")
     rows = list(map(row, families(http.get("/metrics").text)))
     page = (ROOT / "docs/MONITORING.md").read_text().splitlines()
