@@ -10,6 +10,7 @@ from pathlib import Path
 
 from raftpi.doctor.finding import CheckResult, HostSystem, Severity, advice, ok, problem, unknown
 from raftpi.formats.units import shown_bytes, shown_duration
+from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
 from raftpi.storage.real_disk import SYNC_FLAG
 from raftpi.system.damage_record import DAMAGE_RECORD, read_damage
 from raftpi.system.mounts import Medium, device_number, find_mount, medium_of
@@ -37,16 +38,15 @@ def check_health(directory: Path, board: HostSystem) -> CheckResult:
         return unknown(HEALTH_NAME, text, NO_DIRECTORY_REMEDY)
     mount = find_mount(board.read(MOUNTINFO) or "", number)
     # Only the superblock counts: containers and systemd's sandboxes have read-only mounts of
-    # writable file systems. After an error, newer kernels show emergency_ro for ext4 instead of ro.
-    is_read_only = not {"ro", "emergency_ro"}.isdisjoint(mount.options)
-    if mount_flags & os.ST_RDONLY and not is_read_only:
+    # writable file systems.
+    if mount_flags & os.ST_RDONLY and not mount.is_read_only:
         return problem(HEALTH_NAME, f"{directory} is mounted read-only", "mount it without `ro`")
     name = (board.root / "sys/dev/block" / number).resolve().name
     errors = board.read(f"sys/fs/ext4/{name}/errors_count") or "0"
     result = judge_health(
         kind=mount.kind,
         medium=medium_of(directory, board.root / MOUNTINFO),
-        is_read_only=is_read_only,
+        is_read_only=mount.is_read_only,
         error_count=int(errors) if errors.isdecimal() else 0,
     )
     if result.severity is Severity.PROBLEM:
@@ -112,13 +112,12 @@ def judge_health(*, kind: str, medium: Medium, is_read_only: bool, error_count: 
 # --- free space -----------------------------------------------------------------------------
 
 SPACE_NAME = "card, space"
-# The log allocates segments in advance, and a new snapshot exists beside the old one. On a full SD
-# card the same blocks are written more often, so it wears out sooner.
-REQUIRED_SEGMENT_COUNT, RECOMMENDED_SEGMENT_COUNT = 4, 32
+# On a full SD card the same blocks are written more often, so it wears out sooner.
+RECOMMENDED_SEGMENT_COUNT = 32
 RECOMMENDED_FREE_PERCENT = 10
 
 
-def check_space(directory: Path, segment_bytes: int) -> CheckResult:
+def check_space(directory: Path, segment_bytes: int, data_bytes: int = 0) -> CheckResult:
     """Check the free space on the disk with the data directory."""
     try:
         found = os.statvfs(directory)
@@ -129,19 +128,22 @@ def check_space(directory: Path, segment_bytes: int) -> CheckResult:
         free_bytes=found.f_bavail * found.f_frsize,
         total_bytes=found.f_blocks * found.f_frsize,
         segment_bytes=segment_bytes,
+        data_bytes=data_bytes,
     )
 
 
-def judge_space(*, free_bytes: int, total_bytes: int, segment_bytes: int) -> CheckResult:
+def judge_space(
+    *, free_bytes: int, total_bytes: int, segment_bytes: int, data_bytes: int = 0
+) -> CheckResult:
     """Evaluate the free space."""
     percent = 100 * free_bytes // total_bytes if total_bytes else 0
     text = f"{shown_bytes(free_bytes)} of {shown_bytes(total_bytes)} free ({percent}%)"
-    remedy = "`sudo apt-get clean`, `sudo journalctl --vacuum-size=50M`, or use a larger SD card"
-    if free_bytes < REQUIRED_SEGMENT_COUNT * segment_bytes:
-        text += f"; raftpi needs {shown_bytes(REQUIRED_SEGMENT_COUNT * segment_bytes)}"
-        return problem(SPACE_NAME, text, remedy)
+    needed_bytes = needed_free_bytes(total_bytes, segment_bytes, data_bytes)
+    if free_bytes < needed_bytes:
+        text += f"; raftpi needs {shown_bytes(needed_bytes)}"
+        return problem(SPACE_NAME, text, FREE_SPACE_REMEDY)
     if free_bytes < RECOMMENDED_SEGMENT_COUNT * segment_bytes or percent < RECOMMENDED_FREE_PERCENT:
-        return advice(SPACE_NAME, f"{text}; a full SD card wears out sooner", remedy)
+        return advice(SPACE_NAME, f"{text}; a full SD card wears out sooner", FREE_SPACE_REMEDY)
     return ok(SPACE_NAME, text)
 
 

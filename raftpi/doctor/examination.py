@@ -8,6 +8,7 @@ from pathlib import Path
 from raftpi.config.file import Config
 from raftpi.doctor.access import check_access
 from raftpi.doctor.backups import check_backups
+from raftpi.doctor.cluster import IN_USE_NAME, judge_cluster
 from raftpi.doctor.disk import Latencies, check_health, check_set_aside, check_space, check_syncs
 from raftpi.doctor.finding import CheckResult, HostSystem, Severity, advice, ok, problem, unknown
 from raftpi.doctor.hardware import (
@@ -28,7 +29,6 @@ from raftpi.doctor.network import (
     endpoints_to_reach,
     find_causes,
     interfaces_to,
-    judge_cluster,
     judge_peers,
     proven_hints,
     reach_all,
@@ -69,9 +69,10 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
     if config is not None:
         data = config.node.data
         sync_result, syncs = check_syncs(data, board, _clock_us)
-        space = check_space(data, config.storage.segment_bytes)
-        results += [sync_result, space, check_health(data, board), *check_set_aside(data)]
         network = _check_network(config, config_path, board)
+        data_bytes = sum(s.data_bytes for s in network.survey.statuses if s.id == config.me.id)
+        space = check_space(data, config.storage.segment_bytes, data_bytes)
+        results += [sync_result, space, check_health(data, board), *check_set_aside(data)]
     results += [check_clock(board), *check_wifi(board, network.interfaces), check_power(board)]
     results += [check_watchdog(board), check_journal(board), check_gpio(board)]
     if config is not None:
@@ -80,7 +81,6 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += check_host_names(config, board)
         causes = find_causes(config, network.reached, network.survey.hints)
         results += judge_peers(config, network.reached, causes)
-        results.append(judge_cluster(config, network.survey))
         results += check_access(config, network.survey.statuses)
         if config.backup.directory is not None:
             own = (s.cluster_id for s in network.survey.statuses if s.id == config.me.id)
@@ -94,6 +94,7 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += compare_timings(config, network.survey.statuses)
         in_use = next((s.timing for s in network.survey.statuses if s.id == config.me.id), "")
         results.append(judge_timing(config.cluster.timing_name, in_use, measured))
+        results += judge_cluster(config, network.survey, results)
     return results
 
 
@@ -120,7 +121,6 @@ def _clock_us() -> int:
 # --- timing ---------------------------------------------------------------------------------
 
 TIMING_NAME = "timing"
-IN_USE_NAME = "timing in use"
 # Wi-Fi loses single frames and pauses for scans. With a shorter election timeout, each such pause
 # would start an election.
 WIFI_ELECTION_MIN_US = 1_000_000

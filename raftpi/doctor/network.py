@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from raftpi import __version__
 from raftpi.client import Client, Offline
 from raftpi.config.file import Config, MemberAddress
 from raftpi.config.hosts_file import hosts_warnings
@@ -20,9 +19,6 @@ from raftpi.doctor.software import board_client_key
 from raftpi.errors import RaftpiError
 from raftpi.formats.endpoint import name_in, numeric_endpoint, parse_endpoint
 from raftpi.formats.units import shown_duration
-from raftpi.health.leader import leader_with_quorum
-from raftpi.health.manual_action import manual_action
-from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
 from raftpi.status import NodeStatus
 from raftpi.transport.address_hints import AddressHints
 from raftpi.transport.diagnosis import Cause, diagnose, known_addresses
@@ -290,8 +286,6 @@ def _power_save(board: HostSystem, interface: str) -> bool | None:
 
 # --- the cluster ----------------------------------------------------------------------------
 
-CLUSTER_NAME = "cluster"
-DAEMON_REMEDY = "sudo systemctl start raftpi; the reason is in the journal: journalctl -u raftpi"
 # The first answer may take `SILENCE_S`, and longer only on a slow network.
 SILENCE_S, TIMEOUT_S = 2.0, 15.0
 SOCKET_NAME = "client.sock"
@@ -299,14 +293,14 @@ SOCKET_NAME = "client.sock"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSurvey:
-    """The statuses of the members, and the names of those that did not answer.
+    """The statuses of the members, and those that did not answer.
 
     `error` is the reason if no member could be asked, else "". Without a key only this board's own
     node answers; then `may_ask_all` is false. `hints` are the stored and reported addresses.
     """
 
     statuses: tuple[NodeStatus, ...] = ()
-    silent: tuple[str, ...] = ()
+    offline: tuple[Offline, ...] = ()
     error: str = ""
     may_ask_all: bool = True
     hints: AddressHints | None = None
@@ -332,7 +326,7 @@ def ask_members(config: Config, config_path: Path, board: HostSystem) -> Cluster
         return ClusterSurvey(error=str(error), may_ask_all=may_ask_all)
     return ClusterSurvey(
         statuses=tuple(item for item in found if isinstance(item, NodeStatus)),
-        silent=tuple(item.name for item in found if isinstance(item, Offline) and item.name),
+        offline=tuple(item for item in found if isinstance(item, Offline)),
         may_ask_all=may_ask_all,
         hints=key.file.hints if key else None,
     )
@@ -348,54 +342,6 @@ def proven_hints(config: Config, survey: ClusterSurvey) -> dict[str, AddressHint
     return {endpoint: survey.hints for one in members for endpoint in (one.peer, one.client)}
 
 
-def judge_cluster(config: Config, survey: ClusterSurvey) -> CheckResult:
-    """Evaluate whether all members answer, are one cluster with a leader, and have one version."""
-    if survey.error and not survey.may_ask_all:
-        return unknown(CLUSTER_NAME, survey.error, "run this with sudo")
-    if survey.error or not survey.statuses:
-        return problem(CLUSTER_NAME, survey.error or "no node answers", DAEMON_REMEDY)
-    own = next((status for status in survey.statuses if status.id == config.node.id), None)
-    if own is None:
-        text = f"the daemon of this board ({config.me.name}) does not answer"
-        return problem(CLUSTER_NAME, text, DAEMON_REMEDY)
-    clusters = clusters_in(survey.statuses)
-    if len(clusters) > 1:
-        return problem(CLUSTER_NAME, split_problem(clusters), split_remedy(clusters))
-    leader = leader_with_quorum(survey.statuses)
-    tasks = [
-        f"{s.name} needs manual action: {action}"
-        for s in survey.statuses
-        if (action := manual_action(s, leader))
-    ]
-    if tasks:
-        return problem(CLUSTER_NAME, "; ".join(tasks), "see the journal of that board")
-    if survey.silent and survey.may_ask_all:
-        text = f"no answer from {', '.join(survey.silent)}"
-        remedy = "if `reach` is ok, compare the keys: `raftpi keys show /etc/raftpi`"
-        return problem(CLUSTER_NAME, text, remedy)
-    if not own.leader:
-        text = f"{config.me.name} has no leader ({own.condition}, {own.role})"
-        return problem(CLUSTER_NAME, text, "start the other boards: a majority must be connected")
-    if alone := ", ".join(status.name for status in survey.statuses if not status.leader):
-        text = f"{config.me.name} has a leader, but {alone} has none"
-        return problem(CLUSTER_NAME, text, f"see `reach`, and run this on {alone} too")
-    if not survey.may_ask_all and len(survey.statuses) < len(config.members):
-        text = f"{config.me.name} has a leader; the others cannot be asked without a client key"
-        return unknown(CLUSTER_NAME, text, "run this with sudo, or name a key in RAFTPI_KEY")
-    return _judge_versions(config, survey.statuses, own.leader)
-
-
 def worst_delay_us(survey: ClusterSurvey) -> int:
     """Return the longest message round trip that a leader has measured, or 0."""
     return max((peer.delay_us for s in survey.statuses for peer in s.peers), default=0)
-
-
-def _judge_versions(config: Config, statuses: Sequence[NodeStatus], leader: int) -> CheckResult:
-    member = config.member(leader)
-    name = member.name if member is not None else f"node {leader}"
-    others = sorted({s.version for s in statuses if s.version} - {__version__})
-    text = f"{len(statuses)} of {len(config.members)} members answer, the leader is {name}"
-    if others:
-        remedy = "install the same version on every board, one after the other"
-        return advice(CLUSTER_NAME, f"{text}; some run raftpi {', '.join(others)}", remedy)
-    return ok(CLUSTER_NAME, text)

@@ -1,11 +1,12 @@
 """Free disk space: `raftpi doctor` names the need, and a full disk refuses only new entries."""
 
 from raftpi.config.schema import keys_of
-from raftpi.doctor.disk import REQUIRED_SEGMENT_COUNT, judge_space
+from raftpi.doctor.disk import judge_space
 from raftpi.doctor.finding import Severity
+from raftpi.health.disk_space import SEGMENT_COUNT
 
 SEGMENT_BYTES = keys_of("storage")["segment_bytes"].default
-REQUIRED_BYTES = REQUIRED_SEGMENT_COUNT * SEGMENT_BYTES
+REQUIRED_BYTES = SEGMENT_COUNT * SEGMENT_BYTES
 TABLE = {"free disk space": f"{REQUIRED_BYTES >> 20} MiB; `segment_bytes`"}
 
 

@@ -111,7 +111,12 @@ def test_little_free_space_gets_advice() -> None:
 
 def test_too_little_space_for_the_log_is_a_problem() -> None:
     assert space_result(31).severity is Severity.PROBLEM
-    assert "raftpi needs 32 MiB" in space_result(31).text
+    assert "raftpi needs 32 MiB" in space_result(31, 100).text
+
+
+def test_the_needed_space_grows_with_the_card_and_the_data(tmp_path: Path) -> None:
+    assert space_result(400, 32_000).severity is Severity.PROBLEM
+    assert check_space(tmp_path, MIB, data_bytes=1 << 60).severity is Severity.PROBLEM
 
 
 def test_the_space_of_a_missing_directory_is_unknown(tmp_path: Path) -> None:

@@ -19,7 +19,6 @@ from raftpi.doctor.network import (
     check_wifi,
     endpoints_to_reach,
     interfaces_to,
-    judge_cluster,
     judge_peers,
     reach_all,
     wifi_interfaces,
@@ -240,60 +239,6 @@ def status(node_id: int, **values: Any) -> NodeStatus:
         "version": __version__,
     }
     return NodeStatus(**{**usual, **values})
-
-
-def cluster_result(tmp_path: Path, *statuses: NodeStatus, **values: Any) -> CheckResult:
-    return judge_cluster(config_in(tmp_path), ClusterSurvey(statuses=statuses, **values))
-
-
-def test_a_cluster_with_a_leader_is_ok(tmp_path: Path) -> None:
-    finding = cluster_result(tmp_path, status(1), status(2), status(3))
-    assert finding.severity is Severity.OK
-    assert finding.text == "3 of 3 members answer, the leader is pi2"
-
-
-@pytest.mark.parametrize(
-    ("statuses", "silent", "told"),
-    [
-        ((), (), "no node answers"),
-        ((status(2), status(3)), ("pi1",), "the daemon of this board (pi1)"),
-        ((status(1), status(2)), ("pi3",), "no answer from pi3"),
-        ((status(1, leader=0), status(2)), (), "has no leader"),
-        ((status(1), status(2), status(3, leader=0)), (), "but pi3 has none"),
-        (
-            (status(1), status(2, needs_person="disk full")),
-            (),
-            "pi2 needs manual action: disk full",
-        ),
-    ],
-)
-def test_a_cluster_that_does_not_work_is_a_problem(
-    tmp_path: Path, statuses: tuple[NodeStatus, ...], silent: tuple[str, ...], told: str
-) -> None:
-    finding = cluster_result(tmp_path, *statuses, silent=silent)
-    assert finding.severity is Severity.PROBLEM
-    assert told in finding.text
-
-
-def test_members_of_different_clusters_are_a_problem(tmp_path: Path) -> None:
-    result = cluster_result(tmp_path, status(1), status(2), status(3, cluster_id=2))
-    assert result.severity is Severity.PROBLEM
-    assert "2 separate clusters (pi1 and pi2; pi3)" in result.text
-    assert "`sudo systemctl stop raftpi` on pi3" in result.remedy
-
-
-def test_another_version_on_a_member_gets_advice(tmp_path: Path) -> None:
-    finding = cluster_result(tmp_path, status(1), status(2, version="9.9"), status(3))
-    assert finding.severity is Severity.ADVICE
-    assert "raftpi 9.9" in finding.text
-
-
-def test_without_a_key_silent_members_are_no_problem(tmp_path: Path) -> None:
-    finding = cluster_result(tmp_path, status(1), silent=("pi2", "pi3"), may_ask_all=False)
-    assert finding.severity is Severity.UNKNOWN
-    assert "the others cannot be asked without a client key" in finding.text
-    finding = cluster_result(tmp_path, error="you have no key", may_ask_all=False)
-    assert (finding.severity, finding.remedy) == (Severity.UNKNOWN, "run this with sudo")
 
 
 def test_without_a_readable_key_no_member_is_asked(tmp_path: Path) -> None:
