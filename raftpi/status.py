@@ -230,6 +230,15 @@ class ReportStatus:
 
 
 @frozen_dataclass(kw_only=True)
+class ProblemStatus:
+    """A problem that a board has found, with the fields that `raftpi status --check` shows."""
+
+    id: str
+    reason: str
+    remedy: str
+
+
+@frozen_dataclass(kw_only=True)
 class NodeStatus:
     """The status of one node. `id`, `leader` and `voted_for` are node ids, 0 means none.
 
@@ -269,7 +278,12 @@ class NodeStatus:
       if it is not; `backup_failure`: what is wrong with their directory, or empty
     - `certificate_left_us`: the time until the gateway's certificate expires, 0 if it has expired,
       -1 if there is none; `certificate_failure`: why its files cannot be used, or empty
-    - `recent_term_count`: how many elections this process has seen succeed in the last 15 minutes
+    - `recent_term_count`: how many elections this process has seen succeed in the last 15 minutes;
+      `recent_failover_count`: those of them that were no transfer, or -1 from older releases
+    - `crash_count`: how often in a row the daemon has ended without a clean stop, as by a power
+      cut. It is 0 again after a clean stop, or when the daemon has run for an hour
+    - `unreached`: the names of the members to which it has had no connection for 30 s
+    - `problems`: what the daemon and the regular check have found on this board, at most 16
     - `committed_voter`: whether it is a voter in the committed configuration and in the latest one
     - `in_doubt`: whether it may lack data that it had confirmed, and so does not vote
     - `reaches_leader`: false if its own connection to the leader that it hears is not open, or the
@@ -356,6 +370,10 @@ class NodeStatus:
     certificate_failure: str = ""
     recent_term_count: int = 0
     report: ReportStatus = field(default_factory=ReportStatus)
+    recent_failover_count: int = -1
+    crash_count: int = 0
+    unreached: tuple[str, ...] = ()
+    problems: tuple[ProblemStatus, ...] = ()
 
 
 @frozen_dataclass(kw_only=True)
@@ -394,6 +412,8 @@ def unpack_status(data: bytes) -> NodeStatus:
         report = _known_fields(ReportStatus, values.get("report", {}))
         report["differing"] = tuple(map(str, report.get("differing", ())))
         values["report"] = ReportStatus(**report)
+        values["unreached"] = tuple(map(str, values.get("unreached", ())))
+        values["problems"] = tuple(map(_problem, values.get("problems", ())))
         return NodeStatus(**values)
     except (ValueError, TypeError, KeyError, msgpack.UnpackException) as error:
         raise ProtocolError(f"not a status: {error}") from error
@@ -413,6 +433,10 @@ def _with_histogram(kind: type, packed: dict[str, Any]) -> dict[str, Any]:
     values = _known_fields(kind, packed)
     values["histogram"] = _numbers(values.get("histogram", ()))
     return values
+
+
+def _problem(packed: dict[str, Any]) -> ProblemStatus:
+    return ProblemStatus(**{name: str(packed[name]) for name in _NAMES[ProblemStatus]})
 
 
 def _wear(packed: dict[str, Any]) -> WearStatus:
@@ -446,6 +470,6 @@ _NAMES: dict[type, tuple[str, ...]] = {
     kind: tuple(one.name for one in fields(kind))
     for kind in (
         *(NodeStatus, PeerStatus, SyncStatus, CommitStatus, EntryTimes, WearStatus),
-        *(ScrubStatus, ReportStatus),
+        *(ScrubStatus, ReportStatus, ProblemStatus),
     )
 }

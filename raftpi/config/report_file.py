@@ -2,17 +2,19 @@
 
 import json
 import os
+from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import NamedTuple
 
 from raftpi.config.file import Config
-from raftpi.status import ReportStatus
+from raftpi.status import ProblemStatus, ReportStatus
 from raftpi.system.durable_file import replace_file
 
 SERVICE_RUNTIME = Path("/run/raftpi")
 ENABLED_TIMER = Path("/etc/systemd/system/timers.target.wants/raftpi-notify.timer")
 FAILURE_CHARS = 300
+PROBLEM_LIMIT_COUNT = 16
 
 
 class Report(NamedTuple):
@@ -23,6 +25,7 @@ class Report(NamedTuple):
 
     status: ReportStatus = ReportStatus()
     compared_s: int = 0
+    problems: tuple[ProblemStatus, ...] = ()
 
 
 def report_path(config: Config) -> Path:
@@ -37,7 +40,9 @@ def settings_path(config_path: str) -> Path:
 
 def is_report_expected(config: Config, config_path: str) -> bool:
     """Return whether the owner relies on regular checks: there is a timer or a destination."""
-    has_timer = config.node.runtime == SERVICE_RUNTIME and os.path.lexists(ENABLED_TIMER)
+    # A timer that has run since the boot counts even if it is disabled now.
+    signs = (ENABLED_TIMER, report_path(config))
+    has_timer = config.node.runtime == SERVICE_RUNTIME and any(map(os.path.lexists, signs))
     return has_timer or os.path.lexists(settings_path(config_path))
 
 
@@ -54,12 +59,16 @@ def read_report(path: Path) -> Report | None:
             message_number=_number(values["message_number"]),
             message_digest=shortened(values["message_digest"]),
         )
-        return Report(status, _number(values["compared_s"]))
+        problems = [
+            ProblemStatus(id=one["id"], reason=one["reason"], remedy=one["remedy"])
+            for one in values["problems"]
+        ]
+        return Report(status, _number(values["compared_s"]), bounded(problems))
     except FileNotFoundError:
         return None
     except OSError as error:
         failure = f"cannot read {path}: {error.strerror}"
-    except (ValueError, TypeError, RecursionError):
+    except (ValueError, TypeError, KeyError, RecursionError):
         failure = f"{path} is damaged"
     return Report(ReportStatus(check_failure=shortened(failure)))
 
@@ -75,8 +84,17 @@ def shortened(text: object) -> str:
     return str(text)[:FAILURE_CHARS].encode(errors="replace").decode()
 
 
+def bounded(problems: Sequence[ProblemStatus]) -> tuple[ProblemStatus, ...]:
+    """Return as much of these problems as a status takes."""
+    return tuple(
+        ProblemStatus(**{name: shortened(text) for name, text in asdict(one).items()})
+        for one in problems[:PROBLEM_LIMIT_COUNT]
+    )
+
+
 def _document(report: Report) -> dict[str, object]:
-    return asdict(report.status) | {"compared_s": report.compared_s}
+    problems = list(map(asdict, report.problems))
+    return asdict(report.status) | {"compared_s": report.compared_s, "problems": problems}
 
 
 def _number(value: object) -> int:

@@ -1,4 +1,4 @@
-"""Follows the timer's report, the gateway's certificate and the record of damage, for the status.
+"""Follows the files of the board and the state of its disk, for the status.
 
 This has a thread of its own: the event loop must not wait for a disk, and the thread for backups
 may wait for a network drive.
@@ -12,13 +12,17 @@ from pathlib import Path
 from raftpi.config.file import Config, load_config
 from raftpi.config.report_file import (
     Report,
+    bounded,
     is_report_expected,
     read_report,
     report_path,
     shortened,
 )
-from raftpi.errors import ConfigurationError
-from raftpi.status import ReportStatus, ScrubStatus
+from raftpi.daemon.crash_count import CrashCount
+from raftpi.daemon.listeners import KEY_NAME
+from raftpi.daemon.own_problems import check_next_start, disk_problems, start_problem
+from raftpi.errors import RaftpiError
+from raftpi.status import ProblemStatus, ReportStatus, ScrubStatus
 from raftpi.system import clock
 from raftpi.system.damage_record import DamageRecord, read_damage, write_damage
 from raftpi.system.file_changes import FileChanges
@@ -33,7 +37,13 @@ class BoardFiles:
     def __init__(self, config: Config, config_path: str) -> None:
         """Look for the first time, so that no warning is missing after a restart."""
         self._config, self._config_path = config, config_path
-        self._config_changes = FileChanges(Path(config_path))
+        keys = config.security.keys
+        self._config_changes = FileChanges(Path(config_path), keys and keys / KEY_NAME)
+        self._start_problems: list[ProblemStatus] = []
+        self.problems: tuple[ProblemStatus, ...] = ()
+        self.data_bytes = 0
+        self.crashes = CrashCount(config.node.data, clock.now_us())
+        self._is_clean_stop = False
         self._web = config.web
         self._certificate_changes: FileChanges | None = None
         self._expiry_s: float | None = None
@@ -55,8 +65,9 @@ class BoardFiles:
     def look_soon(self) -> None:
         self._is_due.set()
 
-    def close(self) -> None:
-        """End the thread, after it has recorded the remaining damage."""
+    def close(self, *, is_clean_stop: bool = False) -> None:
+        """End the thread, after it has recorded the remaining damage and the kind of this end."""
+        self._is_clean_stop = is_clean_stop
         self._is_closed = True
         self.look_soon()
         self._thread.join(CLOSE_S)
@@ -93,14 +104,23 @@ class BoardFiles:
         """Read what has changed, and record new damage."""
         self._update_damage()
         self._read_report()
+        self._read_config()
         self._read_certificate()
+        report, written_us = self._report
+        # Nothing would end the problems of a single run by hand.
+        reported = () if written_us is None else report.problems
+        own = [*disk_problems(self._config, self.data_bytes), *self._start_problems]
+        self.problems = bounded([*own, *reported])
 
     def _run(self) -> None:
         while not self._is_closed:
+            self.crashes.update(clock.now_us())
             self._is_due.wait(LOOK_S)
             self._is_due.clear()
             self.look()
         self._update_damage()
+        if self._is_clean_stop:
+            self.crashes.clear()
 
     def _update_damage(self) -> None:
         scrub, (record, added_count) = self._scrub, self._damage
@@ -131,13 +151,19 @@ class BoardFiles:
             written_us = clock.now_us() - (max(0, _age_us(written_s)) if written_s else 0)
         self._report, self._written_s = (read_report(path) or Report(), written_us), written_s
 
+    def _read_config(self) -> None:
+        if not (self._config_changes.take() or self._start_problems):
+            return
+        try:
+            stored = load_config(self._config_path)
+            # Nobody reloads the daemon for [web].
+            self._web, self._certificate_changes = stored.web, None
+            check_next_start(self._config, stored)
+            self._start_problems = []
+        except RaftpiError as error:
+            self._start_problems = [start_problem(self._config.me.name, error)]
+
     def _read_certificate(self) -> None:
-        # Nobody reloads the daemon for [web].
-        if self._config_changes.take():
-            try:
-                self._web, self._certificate_changes = load_config(self._config_path).web, None
-            except ConfigurationError as error:
-                self._config_changes.failed(error)
         certificate, key = self._web.certificate, self._web.certificate_key
         if certificate is None:
             self._expiry_s, self.certificate_failure = None, ""

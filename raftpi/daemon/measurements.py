@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from raftpi.node import Node
+from raftpi.raft.messages import RequestVote, TimeoutNow
 from raftpi.raft.ready import Batch, Role
 from raftpi.status import (
     WRITE_BOUNDS_US,
@@ -335,18 +336,31 @@ class RecentTerms:
     SPAN_US = 15 * 60_000_000
 
     def __init__(self) -> None:
-        self._term = 0
-        self._changes_us: deque[int] = deque()
+        self._term = self._transfer_term = 0
+        # When each began, and whether without a transfer.
+        self._changes: deque[tuple[int, bool]] = deque()
 
     @property
     def count(self) -> int:
-        return len(self._changes_us)
+        return len(self._changes)
+
+    @property
+    def failover_count(self) -> int:
+        """How many of them the former leader had not asked for."""
+        return sum(is_failover for _, is_failover in self._changes)
+
+    def received(self, message: RequestVote | TimeoutNow) -> None:
+        """Note which term a transfer begins."""
+        if isinstance(message, TimeoutNow):
+            self._transfer_term = message.term + 1
+        elif message.leadership_transfer:
+            self._transfer_term = message.term
 
     def note(self, term: int, has_leader: bool, now_us: int) -> None:
         """Take the current term. An election that needs several terms counts once."""
         if has_leader and term != self._term:
             if self._term:
-                self._changes_us.append(now_us)
+                self._changes.append((now_us, term != self._transfer_term))
             self._term = term
-        while self._changes_us and now_us - self._changes_us[0] > self.SPAN_US:
-            self._changes_us.popleft()
+        while self._changes and now_us - self._changes[0][0] > self.SPAN_US:
+            self._changes.popleft()

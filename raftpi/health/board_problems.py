@@ -12,8 +12,8 @@ SLOW_SYNC_US, HUNG_SYNC_US = 500_000, 10_000_000
 # With fewer syncs, a few slow ones during the start of the board would decide the percentile.
 ENOUGH_SYNC_COUNT = 500
 CERTIFICATE_WARNING_US = 14 * DAY_US
-# The timer runs every few minutes, but one run with a comparison may take long.
-CHECK_OVERDUE_US = 2 * HOUR_US
+# A report is due every two minutes, also during a comparison.
+CHECK_OVERDUE_US = HOUR_US // 3
 DOCTOR = "run `sudo raftpi doctor` there"
 
 # The kind, the reason and the remedy of each problem.
@@ -82,7 +82,11 @@ def _services(status: NodeStatus, name: str) -> _Found:
         yield "certificate_expiry", f"{certificate} {when}", "renew it"
     if min(age_us := status.report.written_us_ago, status.uptime_us) > CHECK_OVERDUE_US:
         reason = f"the regular check on {name} has not run for {shown_duration(age_us)}"
-        yield "check_overdue", reason, "see `systemctl status raftpi-notify.timer` there"
+        remedy = (
+            "run `sudo systemctl enable --now raftpi-notify.timer` there. If this lasts, see "
+            "`systemctl status raftpi-notify`"
+        )
+        yield "check_overdue", reason, remedy
     if failure := status.report.check_failure:
         remedy = "see `journalctl -u raftpi-notify` there"
         yield "check_failed", f"the regular check on {name} has failed ({failure})", remedy

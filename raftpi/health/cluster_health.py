@@ -1,7 +1,7 @@
 """Whether the whole cluster is healthy, needs attention, or is down.
 
-This is the one rule behind `raftpi status`, the dashboard, /healthz/cluster and notifications. It
-judges one moment. What could not be checked is a problem; what is not configured or not due is not.
+This is the one rule behind `raftpi status`, `raftpi doctor`, the gateway and notifications. What
+could not be checked is a problem; what is not configured or not due is not.
 """
 
 from collections.abc import Iterator, Sequence
@@ -9,20 +9,19 @@ from typing import NamedTuple
 
 from raftpi.health.access import access_problems
 from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
+from raftpi.health.instability import crashes, elections, missing_links
 from raftpi.health.leader import leader_with_quorum, unreached_leader
 from raftpi.health.manual_action import manual_action
 from raftpi.health.problem import OVERDUE_US
 from raftpi.health.problem import Problem as Problem
 from raftpi.health.replicas import Comparison, difference_reason, difference_remedy
-from raftpi.health.several_clusters import clusters_in, split_problem, split_remedy
+from raftpi.health.several_clusters import clusters_in, split_causes, split_reason, split_remedy
 from raftpi.health.timings import timing_problems
 from raftpi.status import Condition, NodeStatus, Offline
 from raftpi.system.durations import HOUR_US, shown_duration
 
 HEALTHY, NEEDS_ATTENTION, DOWN = "healthy", "needs_attention", "down"
 NO_LEADER = "no_leader"
-IS_OFFLINE = "does not answer"
-MAX_RECENT_TERM_COUNT = 3
 
 
 class ClusterHealth(NamedTuple):
@@ -78,13 +77,19 @@ def assess(
         # A node that lags may still name a member that was removed.
         members = {peer.id: peer.name for peer in leader.peers}
     members |= {one.id: one.name for one in without_removed(survey) if one.id}
+    links = missing_links(statuses, leader) if leader else {}
+    # Several boards may report the same problem.
+    reported = {one.id: one for status in reversed(statuses) for one in status.problems}
     problems = [
         *_outages(statuses, leader, len(members), local_directory),
-        *_members(statuses, leader, members),
+        *_members(statuses, leader, members, {name for pair in links for name in pair}),
+        *links.values(),
         *_differences(statuses, comparison, local_directory),
-        *_missing_comparison(statuses, comparison),
+        *_missing_comparison(statuses, comparison, members),
         *(problem for status in statuses for problem in board_problems(status, leader)),
-        *_elections(statuses),
+        *(Problem(key, one.reason, one.remedy) for key, one in sorted(reported.items())),
+        *crashes(statuses),
+        *elections(statuses),
         *_backups(statuses),
         *(Problem("timing", text, remedy) for text, remedy in timing_problems(statuses)),
         *(Problem(one.kind, one.text, one.remedy) for one in access_problems(statuses)),
@@ -105,8 +110,8 @@ def _outages(
     statuses: list[NodeStatus], leader: NodeStatus | None, member_count: int, local_directory: str
 ) -> Iterator[Problem]:
     if len(clusters := clusters_in(statuses)) > 1:
-        remedy = split_remedy(clusters, local_directory)
-        yield Problem("several_clusters", split_problem(clusters), remedy, is_outage=True)
+        remedy = f"{split_causes(clusters)} {split_remedy(clusters, local_directory)}"
+        yield Problem("several_clusters", split_reason(clusters), remedy, is_outage=True)
     if leader is not None:
         voters = {leader.name, *(peer.name for peer in leader.peers if peer.voter)}
         stuck = {
@@ -117,11 +122,14 @@ def _outages(
         if stuck and 2 * len(voters.difference(stuck, leader.silent)) <= len(voters):
             remedy = f"check the disk of {' and '.join(sorted(stuck))}"
             yield Problem("no_writes", "no majority can store writes", remedy, is_outage=True)
-    elif text := unreached_leader(statuses):
-        reason, _, remedy = text.rpartition(": ")
-        yield Problem("leader_unreached", reason, remedy)
+    elif unreached := unreached_leader(statuses):
+        yield unreached
     else:
-        remedy = "start more. If they are lost for good, see `raftpi help recover`"
+        remedy = (
+            "check the network and the other boards. If only this side is cut off, they still "
+            "work, as `raftpi status` on one of them shows. If none of them can ever run again, "
+            "see `raftpi help recover`"
+        )
         if 2 * len(statuses) > member_count:
             remedy = "if this lasts, run `sudo raftpi doctor` on the boards"
         reason = f"no leader ({len(statuses)} of {member_count} nodes answer)"
@@ -129,18 +137,26 @@ def _outages(
 
 
 def _members(
-    statuses: list[NodeStatus], leader: NodeStatus | None, members: dict[int, str]
+    statuses: list[NodeStatus],
+    leader: NodeStatus | None,
+    members: dict[int, str],
+    unlinked: set[str],
 ) -> list[Problem]:
-    """Return the members that are out of contact with the leader, or with the one who asks."""
+    """Return the members that are out of contact with the leader, or with the one who asks.
+
+    For those in `unlinked`, another problem says why a board may get no answer from them.
+    """
     online = {status.id: status for status in statuses}
     risk = _risk(leader) if leader else ""
     problems: list[Problem] = []
     for node_id, name in sorted(members.items()):
-        status = online.get(node_id)
+        status, is_only_offline = online.get(node_id), False
         if leader and name in leader.silent:
             reason = f"{name} has been silent for {_silence(leader)}"
         elif status is None:
-            reason = f"{name} {IS_OFFLINE}"
+            if name in unlinked:
+                continue
+            reason, is_only_offline = f"{name} does not answer", True
         elif not status.reaches_leader:
             reason = f"{name} hears the leader, but cannot reach it"
         elif leader and not status.leader and not manual_action(status, leader):
@@ -151,8 +167,9 @@ def _members(
             "check its network and firewall" if status else "check that it runs, and its network"
         )
         # As a problem of its own, the risk would last through all restarts of a rolling upgrade.
-        reason += f", and {risk}" if risk and not problems else ""
-        problems.append(Problem(f"silent:{name}", reason, remedy))
+        if risk and not problems:
+            reason, is_only_offline = f"{reason}, and {risk}", False
+        problems.append(Problem(f"silent:{name}", reason, remedy, is_only_offline=is_only_offline))
     if risk and not problems:
         remedy = f"find the board that lags or has no vote in `raftpi status`, and {DOCTOR}"
         problems.append(Problem("quorum_at_risk", risk, remedy))
@@ -174,21 +191,16 @@ def _risk(leader: NodeStatus) -> str:
     return "writes stop if one more board fails"
 
 
-def _elections(statuses: list[NodeStatus]) -> Iterator[Problem]:
-    # A node counts from its start, so the lowest count leaves out a rolling upgrade.
-    count = min(status.recent_term_count for status in statuses)
-    if count > MAX_RECENT_TERM_COUNT:
-        remedy = "look for a bad link or a slow disk with `sudo raftpi doctor` on each board"
-        yield Problem("elections", f"there were {count} elections in 15 minutes", remedy)
-
-
 def _backups(statuses: list[NodeStatus]) -> Iterator[Problem]:
     # A board whose backups fail has a problem that says more.
     boards = [one for one in statuses if one.backup_expected_us >= 0 and not one.backup_failure]
     ages_us = [one.backup_us_ago for one in statuses if one.backup_us_ago >= 0]
     is_due = any(one.backup_count or one.backup_expected_us > OVERDUE_US for one in boards)
     if is_due and all(age_us > OVERDUE_US for age_us in ages_us):
-        remedy = f"see `journalctl -u raftpi-backup` on {boards[0].name}"
+        remedy = (
+            f"make one with `sudo systemctl start raftpi-backup` on {boards[0].name}. Unless the "
+            "boards were off, also see `systemctl status raftpi-backup.timer raftpi-backup` there"
+        )
         yield Problem("backup_old", "this cluster has no backup from the last two days", remedy)
 
 
@@ -220,7 +232,7 @@ def _differences(
 
 
 def _missing_comparison(
-    statuses: list[NodeStatus], comparison: Comparison | None
+    statuses: list[NodeStatus], comparison: Comparison | None, members: dict[int, str]
 ) -> Iterator[Problem]:
     if comparison is not None and comparison.failure:
         reason = f"the comparison of the replicas is incomplete ({comparison.failure})"
@@ -231,5 +243,10 @@ def _missing_comparison(
     # The age includes the time in which the boards were switched off.
     if age_us > OVERDUE_US and any(one.uptime_us > HOUR_US for one in boards):
         reason = f"the daily comparison of the replicas is missing for {shown_duration(age_us)}"
-        remedy = f"see `journalctl -u raftpi-notify` on {boards[0].name}"
+        remedy = (
+            "the regular check makes it up within an hour. If not, see `systemctl status "
+            f"raftpi-notify.timer raftpi-notify` on {boards[0].name}"
+        )
+        if absent := sorted(set(members.values()) - {one.name for one in statuses if one.leader}):
+            remedy = f"it waits until {' and '.join(absent)} can take part again"
         yield Problem("comparison_old", reason, remedy)

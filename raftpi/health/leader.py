@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
 from raftpi.command import RECOVERED_INDEX_STEP
+from raftpi.health.problem import Problem
 
 if TYPE_CHECKING:
     from raftpi.status import NodeStatus
@@ -45,8 +46,8 @@ def leader_with_quorum(statuses: "Iterable[NodeStatus]") -> "NodeStatus | None":
     return newest_leader(one for one in statuses if one.quorum_silence_us <= one.election_max_us)
 
 
-def unreached_leader(statuses: "Iterable[NodeStatus]") -> str:
-    """Return what to do if a node hears a leader that has not answered, or else "".
+def unreached_leader(statuses: "Iterable[NodeStatus]") -> Problem | None:
+    """Return a problem if a node hears a leader that has not answered.
 
     The cluster then works, and a recovery would split it.
     """
@@ -56,8 +57,9 @@ def unreached_leader(statuses: "Iterable[NodeStatus]") -> str:
             continue
         for peer in status.peers:
             if peer.id == status.leader:
-                return (
-                    f"{status.name} hears the leader {peer.name}, which does not answer here: "
-                    "check the name server (DNS), the network and the key of this client"
+                return Problem(
+                    "leader_unreached",
+                    f"{status.name} hears the leader {peer.name}, which does not answer here",
+                    "check the name server (DNS), the network and the key of this client",
                 )
-    return ""
+    return None

@@ -218,7 +218,9 @@ def _why_no_leader(own: Sequence[NodeStatus], statuses: Sequence[NodeStatus]) ->
     # While a voter leaves, a majority of those that stay is needed too.
     if not missing or 2 * len(missing) < sum(one.standing == "voter" for one in voters):
         return "there is no leader at the moment: if this lasts, see `raftpi status`"
-    return unreached_leader(own) or (
+    if unreached := unreached_leader(own):
+        return unreached.text()
+    return (
         f"there is no quorum: start {_listed(missing)} with the data that each had. If that is "
         "lost, see `raftpi recover`"
     )

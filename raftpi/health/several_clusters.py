@@ -62,13 +62,24 @@ def main_cluster_id(statuses: "Iterable[NodeStatus]") -> int:
 
 
 def split_problem(clusters: list[list[NodeInCluster]]) -> str:
+    """Return which clusters there are, and the likely causes."""
+    return f"{split_reason(clusters)}: {split_causes(clusters)}"
+
+
+def split_reason(clusters: list[list[NodeInCluster]]) -> str:
     """Return which clusters there are."""
     listed = "; ".join(_names(cluster) for cluster in clusters)
     return (
         f"the boards are {len(clusters)} separate clusters ({listed}), and a write to one does not "
-        f"reach the others: {'either' if len(clusters) == 2 else 'each'} cluster may hold "
-        "confirmed writes. Was a backup restored on more than one board, or were boards with old "
-        "data switched on?"
+        "reach the others"
+    )
+
+
+def split_causes(clusters: list[list[NodeInCluster]]) -> str:
+    """Return what to consider before the remedy."""
+    return (
+        f"{'either' if len(clusters) == 2 else 'each'} cluster may hold confirmed writes. Was a "
+        "backup restored on more than one board, or were boards with old data switched on?"
     )
 
 

@@ -36,6 +36,8 @@ LIMITED_KEYS = "limited-keys"
 KNOWN_ADDRESSES = "known-addresses"
 # This belongs to the disk: see `system/damage_record.py`.
 DAMAGE_RECORD = "disk-damage"
+# See `daemon/crash_count.py`.
+START_COUNT = "start-count"
 
 
 class DataDirectory:
@@ -52,7 +54,7 @@ class DataDirectory:
         self.new_identity_path = f"{path}/identity{suffix}.new"
         self.ages_path = f"{path}/lease-ages"
         self.identity_backup_path = f"{path}/before-repair-identity"
-        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES, DAMAGE_RECORD)
+        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES, DAMAGE_RECORD, START_COUNT)
         self._staying = (self.lock_path, *(f"{path}/{name}" for name in staying))
         self._disk = disk
 

@@ -31,6 +31,11 @@ class Mount(NamedTuple):
     source: str = ""
     options: tuple[str, ...] = ()
 
+    @property
+    def is_read_only(self) -> bool:
+        """Whether it takes no writes. After an error, newer kernels show emergency_ro for ext4."""
+        return not {"ro", "emergency_ro"}.isdisjoint(self.options)
+
 
 def device_number(path: Path) -> str:
     """Return `major:minor` of the file system that has this path. Raises OSError."""

@@ -85,7 +85,7 @@ def test_no_leader_ends_with_4(client: FakeClient, run: Run) -> None:
     code, out, err = run("status")
     assert code == 4
     assert "pi2" in out
-    assert err.startswith("raftpi: no leader (1 of 2 nodes answer): start more")
+    assert err.startswith("raftpi: no leader (1 of 2 nodes answer): check the network")
 
 
 def test_no_answer_ends_with_4_and_names_the_endpoints(client: FakeClient, run: Run) -> None:

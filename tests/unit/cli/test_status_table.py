@@ -111,7 +111,7 @@ def test_without_any_answer_the_endpoints_are_shown_as_offline() -> None:
 def test_the_notes_name_required_actions_and_a_missing_leader() -> None:
     lost = replace(FOLLOWER, condition="lost_memory", needs_person="its memory is gone")
     view = StatusView([lost], ALL)
-    assert view.notes()[0].startswith("no leader (1 of 3 nodes answer): start more")
+    assert view.notes()[0].startswith("no leader (1 of 3 nodes answer): check the network")
     assert view.notes()[-1] == "pi2 needs manual action: its memory is gone"
     assert "recover" not in StatusView([lost, replace(lost, id=3)], ALL).notes()[0]
     assert "red and yellow in turn" in view.lines()[2]

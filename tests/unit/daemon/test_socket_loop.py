@@ -56,6 +56,22 @@ def test_the_status_tells_of_missing_backups_and_certificates(daemon, tmp_path, 
     daemon.run(steps)
 
 
+def test_crashes_and_problems_are_in_the_status_and_a_stop_is_no_crash(daemon, monkeypatch):
+    monkeypatch.setattr(board_files, "LOOK_S", 0.01)
+    monkeypatch.setattr(board_files, "CLOSE_S", 60)
+    starts = daemon.config.node.data / "start-count"
+    starts.parent.mkdir(exist_ok=True)
+    starts.write_text("5")
+
+    def steps():
+        assert daemon.status().crash_count == 5
+        daemon.config_path.write_text("[")
+        yield lambda: [one.id for one in daemon.status().problems] == ["config_invalid:pi1"]
+
+    daemon.run(steps)
+    assert not starts.exists()
+
+
 def test_a_fault_of_the_network_is_in_the_journal(daemon, monkeypatch):
     event = NodeEvent(text="has no address", severity="warning", fields={})
     monkeypatch.setattr(NetworkMonitor, "check", lambda *_: [event])

@@ -1,5 +1,7 @@
 """Which statuses make a cluster healthy, in need of attention, or down."""
 
+from dataclasses import replace
+
 import pytest
 
 from raftpi.health.cluster_health import assess
@@ -112,7 +114,7 @@ def test_a_voter_that_answers_but_does_not_count_is_a_risk():
     assert ids({"spare_count": 0}) == ["quorum_at_risk"]
 
 
-def test_elections_count_unless_a_node_has_restarted():
+def test_elections_of_older_releases_count_unless_a_node_has_restarted():
     many = {"recent_term_count": 4}
     assert (ids(many, many, many), ids(many, many)) == (["elections"], [])
 
@@ -156,3 +158,39 @@ def test_a_board_without_a_vote_gets_the_command_that_the_leader_accepts(node_id
     assert "`make boards`" in problem.remedy
     assert problem.remedy.count("raftpi member") == 1
     assert f"`raftpi member {verb} pi{node_id}`" in problem.remedy
+
+
+def test_one_restart_hides_no_failovers_and_transfers_are_none():
+    many, transfers = ({"recent_term_count": 6, "recent_failover_count": n} for n in (4, 3))
+    assert ids({"recent_failover_count": 0}, many) == ["elections"]
+    assert ids(transfers, transfers, many | {"standing": "learner"}) == []
+
+
+@pytest.mark.parametrize(
+    ("counts", "names"),
+    [((1, 1, 1), ""), ((3, 1, 1), ""), ((0, 0, 4), "3"), ((2, 2, 2), "123"), ((3, 3, 0), "12")],
+)
+def test_crashes_count_also_if_the_boards_take_turns(counts, names):
+    assert ids(*({"crash_count": n} for n in counts)) == [f"crashes:pi{n}" for n in names]
+
+
+def test_followers_without_a_link_are_the_same_problem_on_each_board():
+    one, two, three = survey(
+        {}, *({"unreached": (name,), "uptime_us": DAY_US} for name in ("pi3", "pi2"))
+    )
+    for found in ([one, two, three], [one, two], [one, three]):
+        (problem,) = assess(found).problems
+        assert problem.id == "no_link:pi2,pi3"
+        assert "writes stop if the leader pi1 fails" in problem.reason
+
+
+def test_a_board_that_is_off_or_has_just_started_is_no_missing_link():
+    one, two, three = survey({}, {"unreached": ("pi3",), "uptime_us": DAY_US})
+    assert assess([one, two, three]).is_healthy
+    one = replace(one, peers=(one.peers[0], replace(one.peers[1], heard_us_ago=DAY_US)))
+    assert [problem.id for problem in assess([one, two]).problems] == ["silent:pi3"]
+
+
+def test_a_comparison_that_waits_for_a_board_says_so():
+    found = survey({"report": OLD, "uptime_us": DAY_US})[:2]
+    assert assess(found).problems[-1].remedy == "it waits until pi3 can take part again"

@@ -1,0 +1,68 @@
+"""What only the daemon can know about its board, for `NodeStatus.problems`. Nothing is written."""
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+
+from raftpi.config.file import Config
+from raftpi.daemon.listeners import open_keyring
+from raftpi.errors import ConfigurationError
+from raftpi.formats.units import shown_bytes
+from raftpi.health.board_problems import DOCTOR
+from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
+from raftpi.status import ProblemStatus
+from raftpi.system.mounts import MOUNTINFO, Mount, device_number, find_mount
+
+NEEDED_INODE_COUNT = 100
+
+
+def disk_problems(config: Config, data_bytes: int) -> Iterator[ProblemStatus]:
+    """Yield why a write to the data directory would fail, now or soon."""
+    data, name = config.node.data, config.me.name
+    try:
+        disk = os.statvfs(data)
+    except OSError as error:
+        reason = f"{name} cannot find its data directory {data} ({error.strerror})"
+        yield ProblemStatus(id=f"disk_missing:{name}", reason=reason, remedy=DOCTOR)
+        return
+    mount = Mount()
+    with suppress(OSError):  # only Linux has this file
+        mount = find_mount(os.fsdecode(MOUNTINFO.read_bytes()), device_number(data))
+    if mount.is_read_only or disk.f_flag & os.ST_RDONLY:
+        yield ProblemStatus(
+            id=f"disk_read_only:{name}",
+            reason=f"the disk of {name} is read-only, so its daemon stops at the next write",
+            remedy="if `sudo dmesg` there shows I/O errors, replace the disk. Otherwise reboot",
+        )
+    free_bytes, total_bytes = disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
+    needed_bytes = needed_free_bytes(total_bytes, config.storage.segment_bytes, data_bytes)
+    # A file system without a fixed number of blocks or inodes reports 0 of them.
+    if total_bytes and free_bytes < needed_bytes:
+        left = f"{shown_bytes(free_bytes)} free, {shown_bytes(needed_bytes)} needed"
+        remedy = FREE_SPACE_REMEDY
+    elif disk.f_files and disk.f_favail < NEEDED_INODE_COUNT:
+        left, remedy = f"{disk.f_favail} inodes free", "delete files of other programs there"
+    else:
+        return
+    reason = f"the disk of {name} is nearly full ({left})"
+    yield ProblemStatus(id=f"disk_space:{name}", reason=reason, remedy=remedy)
+
+
+def check_next_start(running: Config, stored: Config) -> None:
+    """Raise RaftpiError if the daemon could not start again with the `stored` configuration."""
+    me, then = running.me, stored.me
+    if stored.node.data == running.node.data and (then.id, then.name) != (me.id, me.name):
+        raise ConfigurationError(
+            f"it has the data of node {me.id} ({me.name}), but is now configured as node "
+            f"{then.id} ({then.name})"
+        )
+    open_keyring(stored)
+
+
+def start_problem(name: str, error: Exception) -> ProblemStatus:
+    """Return the problem of a daemon that runs, but whose next start would end with `error`."""
+    return ProblemStatus(
+        id=f"config_invalid:{name}",
+        reason=f"the daemon on {name} would not start again ({'; '.join(str(error).splitlines())})",
+        remedy="correct that file there, and check it with `sudo raftpi node --check`",
+    )
