@@ -228,16 +228,17 @@ def has_config(path: str) -> bool:
     return (has_members and Path(path) == Path(BOARD_CONFIG)) or Path(path).exists()
 
 
-def from_config(path: str, *, has_key: bool = False) -> ClusterEndpoints:
+def from_config(path: str, *, has_key: bool = False, copy: str = "") -> ClusterEndpoints:
     """Return the members in a raftpi.toml, and the client key of the board. Raises UsageError.
 
     With `has_key` the caller has another key, and the board's is not looked for. The board's own
-    node is reached through its Unix socket, if the user may open it.
+    node is reached through its Unix socket, if the user may open it. A `copy` is read in place of
+    the file.
     """
     from pathlib import Path
 
     path = expand_home(path)
-    document, source = _read_config(path)
+    document, source = _read_config(expand_home(copy or path))
     members = document.get("member")
     if not isinstance(members, list) or not members:
         raise UsageError(f"{source} has no [[member]] tables, so it names no endpoints")

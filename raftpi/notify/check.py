@@ -3,22 +3,25 @@
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from dataclasses import replace
 from pathlib import Path
 
 from raftpi.config.file import Config
 from raftpi.config.report_file import Report, report_path, write_report
 from raftpi.errors import ConfigurationError, RaftpiError
-from raftpi.health.cluster_health import ClusterHealth, assess, without_removed
+from raftpi.health.board_problems import DOCTOR
+from raftpi.health.cluster_health import DOWN, ClusterHealth, assess, without_removed
 from raftpi.health.problem import Problem
 from raftpi.health.replicas import Comparison
-from raftpi.notify.delivery import failures, send_heartbeat, send_message
+from raftpi.notify.delivery import NotSent, failures, send_heartbeat, send_message
+from raftpi.notify.installation import installation_problems
+from raftpi.notify.outbox import Missed, Retry
+from raftpi.notify.recurrence import RECURRING
+from raftpi.notify.schedule import PERIOD_S, Message
 from raftpi.notify.settings import Settings, check_private, read_settings
-from raftpi.notify.state import load_state, save_state
-from raftpi.status import NodeStatus, Offline, ReportStatus
+from raftpi.notify.state import load_state, save_state, tested_path
+from raftpi.status import NodeStatus, Offline, ProblemStatus, ReportStatus
 from raftpi.system import clock
-
-PERIOD_S = 120
+from raftpi.system.file_changes import file_version
 
 
 def now_s() -> tuple[float, float]:
@@ -39,6 +42,8 @@ class Check:
         self._config, self._survey = config, survey
         self._state = load_state(config, now_s()[0])
         self._settings = Settings()
+        self._settings_version = file_version(settings_path), file_version(tested_path(config))
+        self._own_problems: list[Problem] = []
         self._check_failure = self._delivery_failure = ""
         try:
             self._settings = read_settings(settings_path)
@@ -70,39 +75,79 @@ class Check:
 
     def _notify(self) -> Sequence[NodeStatus | Offline]:
         """Send the message and the heartbeat that are due, and return the survey."""
+        name, recurrence = self._config.me.name, self._state.recurrence
         try:
             found = without_removed(self._survey())
-            health = assess([_without_delivery_failure(one) for one in found])
+            problems = assess(found).problems
         except RaftpiError as error:
-            found, name, self._check_failure = [], self._config.me.name, str(error)
+            found, self._check_failure = [], str(error)
             reason = f"{name} cannot check the cluster: {error}"
-            remedy = "run `sudo raftpi doctor` there"
-            health = ClusterHealth((Problem(f"check_failed:{name}", reason, remedy),))
-        statuses = [one for one in found if isinstance(one, NodeStatus)]
-        self._delivery_failure = self._send(health, statuses) if self._settings.can_send else ""
-        if health.is_healthy and not self._delivery_failure and not self._check_failure:
+            problems = (Problem(f"check_failed:{name}", reason, DOCTOR),)
+        # Otherwise one failed heartbeat would stop those of all boards, and cause two messages.
+        problems = tuple(one for one in problems if one.kind != "delivery_failed")
+        # Otherwise the boards would keep each other's problems open.
+        present = [one for one in problems if one.kind != RECURRING]
+        open_ids = recurrence.step(present, now_s()[0])
+        recurring = recurrence.problems(name)
+        self._own_problems = [*installation_problems(self._config), *recurring]
+        self._delivery_failure = ""
+        if self._settings.can_send:
+            statuses = [one for one in found if isinstance(one, NodeStatus)]
+            health = ClusterHealth((*present, *recurring))
+            self._delivery_failure = self._send(health, open_ids, statuses)
+        if not (problems or self._own_problems or self._delivery_failure or self._check_failure):
             self._delivery_failure = failures(send_heartbeat(self._settings))
         return found
 
-    def _send(self, health: ClusterHealth, statuses: list[NodeStatus]) -> str:
+    def _send(self, health: ClusterHealth, open_ids: set[str], statuses: list[NodeStatus]) -> str:
         """Send a message if one is due. Return the failure, or ""."""
-        own_id, schedule = self._config.node.id, self._state.schedule
+        own_id, schedule, outbox = self._config.node.id, self._state.schedule, self._state.outbox
         others = {one.id: one.report for one in statuses if one.id != own_id}
         # Without its daemon, a board cannot show the others what it has sent, so it comes last.
         is_last = len(others) == len(statuses)
         uptime_s, wall_s = now_s()
+        numbers = [schedule.last.number, *(one.message_number for one in others.values())]
+        missed = outbox.owed(open_ids, max(numbers))
+        if missed and outbox.failing_s is not None and open_ids <= set(schedule.last.problems):
+            schedule.due_s = None  # all boards were trying, and now take turns again
         message = schedule.step(
-            {one.id for one in health.problems},
+            open_ids,
             [(one.message_number, one.message_digest) for one in others.values()],
             rank=sum(one.can_send and (is_last or n < own_id) for n, one in others.items()),
             uptime_s=uptime_s,
             wall_s=wall_s,
+            is_owed=missed is not None,
         )
-        if message is None:
-            return ""
-        text = f"{health.text()}\nSent by raftpi on {self._config.me.name}."
-        if not (failure := failures(send_message(self._settings, text))):
-            schedule.delivered(message)
+        failure, undelivered = "", None
+        if message is not None:
+            text = (
+                f"{health.text()}\n{_afterwards(missed)}Sent by raftpi on {self._config.me.name}."
+            )
+            failure = self._deliver(message, text)
+            if new := sorted(set(message.problems) - set(schedule.last.problems)):
+                undelivered = Missed(
+                    number=message.number,
+                    problems=new,
+                    text="\n".join(f"- {one.reason}" for one in health.problems),
+                    is_outage=health.state == DOWN,
+                    wall_s=wall_s - uptime_s + min(schedule.changed_s[one] for one in new),
+                )
+        outbox.step(undelivered, uptime_s)
+        return failure
+
+    def _deliver(self, message: Message, text: str) -> str:
+        """Deliver a message, unless it must wait after a failure. Return the failure, or ""."""
+        retry, uptime_s = self._state.retry, now_s()[0]
+        key = f"{message.number} {message.digest} {self._settings_version}"
+        if not retry.is_due(key, uptime_s):
+            return retry.failure
+        results = send_message(self._settings, text)
+        if failure := failures(results):
+            may_have_arrived = not all(isinstance(one, NotSent) for one in results.values())
+            retry.failed(key, failure, uptime_s, may_have_arrived=may_have_arrived)
+        else:
+            self._state.schedule.delivered(message)
+            self._state.retry = Retry()
             self.sent.append(text)
         return failure
 
@@ -121,12 +166,18 @@ class Check:
             message_number=message.number,
             message_digest=message.digest,
         )
-        write_report(report_path(self._config), Report(report, comparisons.last.wall_s))
+        problems = tuple(
+            ProblemStatus(id=one.id, reason=one.reason, remedy=one.remedy)
+            for one in self._own_problems
+        )
+        write_report(report_path(self._config), Report(report, comparisons.last.wall_s, problems))
         return report
 
 
-def _without_delivery_failure(one: NodeStatus | Offline) -> NodeStatus | Offline:
-    # Otherwise one failed heartbeat would stop those of all boards, and cause two messages.
-    if isinstance(one, Offline):
-        return one
-    return replace(one, report=replace(one.report, delivery_failure=""))
+def _afterwards(missed: Missed | None) -> str:
+    """Return the lines about a message that never got through. Its remedies are out of date."""
+    if missed is None:
+        return ""
+    began = time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(missed.wall_s))
+    state = "was down" if missed.is_outage else "needed attention"
+    return f"It {state} from {began} on, and no message could be delivered:\n{missed.text}\n"

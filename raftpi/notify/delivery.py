@@ -17,6 +17,18 @@ TIMEOUT_S = 30
 TEXT_LIMIT_BYTES = 4000
 # healthchecks.io answers a wrong UUID with this text, and with status 200.
 UNKNOWN_CHECK = b"OK (not found)"
+# How services answer that want JSON or a form.
+WRONG_BODY = (400, 415, 422)
+APPRISE_HINT = (
+    "a service that takes no plain text, such as Discord or Gotify, needs `apprise` as the "
+    "command: see docs/MONITORING.md"
+)
+
+
+class NotSent(str):
+    """A failure after which the text has certainly not arrived."""
+
+    __slots__ = ()
 
 
 def send_message(settings: Settings, text: str) -> dict[str, str]:
@@ -43,13 +55,17 @@ def failures(results: dict[str, str]) -> str:
 def _request(url: str, body: bytes | None) -> str:
     # The timeout of a socket limits each read, but neither their sum nor the name server.
     results: list[str] = []
-    thread = threading.Thread(target=lambda: results.append(_exchange(url, body)), daemon=True)
+    connected = threading.Event()
+    thread = threading.Thread(
+        target=lambda: results.append(_exchange(url, body, connected)), daemon=True
+    )
     thread.start()
     thread.join(TIMEOUT_S)
-    return results[0] if results else f"no answer in {TIMEOUT_S} s"
+    failure = results[0] if results else f"no answer in {TIMEOUT_S} s"
+    return failure if connected.is_set() else NotSent(failure)
 
 
-def _exchange(url: str, body: bytes | None) -> str:
+def _exchange(url: str, body: bytes | None, connected: threading.Event) -> str:
     # urllib would follow a redirect without the body, and report success.
     parts = urlsplit(url)
     headers = {"User-Agent": "raftpi", "Content-Type": "text/plain; charset=utf-8"}
@@ -62,11 +78,14 @@ def _exchange(url: str, body: bytes | None) -> str:
         # If one address of the server is silent, there must be time for the next.
         with closing(kind(host, timeout=TIMEOUT_S / 4)) as connection:
             connection.connect()
+            connected.set()
             connection.sock.settimeout(2 * TIMEOUT_S)
             connection.request("GET" if body is None else "POST", target, body, headers)
             with connection.getresponse() as reply:
                 if reply.status // 100 == 3:
                     return f"HTTP status {reply.status}, a redirect; use the final URL"
+                if reply.status in WRONG_BODY and body is not None:
+                    return f"HTTP status {reply.status}; {APPRISE_HINT}"
                 if reply.status // 100 != 2:
                     return f"HTTP status {reply.status}"
                 is_unknown = body is None and reply.read(len(UNKNOWN_CHECK)) == UNKNOWN_CHECK

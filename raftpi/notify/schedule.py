@@ -11,7 +11,9 @@ import hashlib
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass, field
 
-# The timer runs every two minutes, so four checks in a row must agree.
+# That of raftpi-notify.timer.
+PERIOD_S = 120
+# Four checks in a row must agree.
 LASTING_S = 330
 # More than one period of the timer, a delivery, and the time until a daemon reads the report.
 TURN_S = 330
@@ -48,11 +50,13 @@ class Schedule:
         rank: int,
         uptime_s: float,
         wall_s: float,
+        is_owed: bool = False,
     ) -> Message | None:
         """Take the result of a check, and return the message to send now, if any.
 
         `others` has the number and digest of each other board's last message. `rank` is the number
         of boards that come before this one. Call `delivered`, or the message is returned again.
+        `is_owed`: a problem has ended that could not be told, so a message is due.
         """
         told = set(self.last.problems)
         self.changed_s = {one: self.changed_s.get(one, uptime_s) for one in problems ^ told}
@@ -66,13 +70,13 @@ class Schedule:
                 return None
         is_reminder = problems & told and abs(wall_s - self.last.wall_s) >= DAY_S
         # The last message waits for a short problem, whose end no further message would tell.
-        if not (lasting or is_reminder) or (problems and lasting == told):
+        if not (lasting or is_reminder or is_owed) or (problems and lasting == told):
             self.due_s = None
             return None
         if self.due_s is None:
             self.due_s = uptime_s
         # Changes that follow each other closely share a message.
-        settling_s = LASTING_S if lasting != self.changed_s.keys() else 0
+        settling_s = LASTING_S if is_owed or lasting != self.changed_s.keys() else 0
         if uptime_s - self.due_s < rank * TURN_S + settling_s:
             return None
         # Without problems, the text says that all is well, so each one must be new afterwards.

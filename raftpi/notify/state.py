@@ -1,17 +1,22 @@
 """What one run of the timer leaves for the next.
 
-All of it is in the runtime directory. The last message and the last comparison are also on the
-disk, so that they outlast a restart. That file is written only when they change.
+All of it is in the runtime directory. The last message, a missed one and the last comparison are
+also on the disk, so that they outlast a restart. That file is written only when they change.
+
+0.4.0 ignores further parts of these files, but no further fields in its own two parts.
 """
 
 import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any
 
 from raftpi.config.file import Config
 from raftpi.config.report_file import SERVICE_RUNTIME, report_path
 from raftpi.notify.comparisons import Comparisons, Finding
+from raftpi.notify.outbox import Missed, Outbox, Retry
+from raftpi.notify.recurrence import History, Recurrence
 from raftpi.notify.schedule import Message, Schedule
 from raftpi.system.durable_file import replace_file
 
@@ -24,6 +29,9 @@ class State:
 
     schedule: Schedule = field(default_factory=Schedule)
     comparisons: Comparisons = field(default_factory=Comparisons)
+    outbox: Outbox = field(default_factory=Outbox)
+    retry: Retry = field(default_factory=Retry)
+    recurrence: Recurrence = field(default_factory=Recurrence)
 
 
 def state_paths(config: Config) -> tuple[Path, Path]:
@@ -36,14 +44,25 @@ def state_paths(config: Config) -> tuple[Path, Path]:
 def load_state(config: Config, uptime_s: float) -> State:
     """Return the state. If its files are damaged, a message and a comparison are repeated."""
     for path in state_paths(config):
-        with suppress(OSError, ValueError, TypeError, KeyError):
+        with suppress(OSError, ValueError, TypeError, KeyError, AttributeError):
             found = json.loads(path.read_bytes())
-            schedule, comparisons = found["schedule"], found["comparisons"]
-            schedule["last"] = Message(**schedule["last"])
-            comparisons["last"] = Finding(**comparisons["last"])
             if found.get("uptime_s", 0) <= uptime_s:
-                return State(schedule=Schedule(**schedule), comparisons=Comparisons(**comparisons))
+                return _state(found)
     return State()
+
+
+def _state(found: dict[str, Any]) -> State:
+    def with_last(part: dict[str, Any], kind: type) -> dict[str, Any]:
+        return part | {"last": kind(**part["last"])}
+
+    histories = found.get("recurrence", {}).get("histories", {})
+    return State(
+        schedule=Schedule(**with_last(found["schedule"], Message)),
+        comparisons=Comparisons(**with_last(found["comparisons"], Finding)),
+        outbox=Outbox(**with_last(found.get("outbox", {"last": {}}), Missed)),
+        retry=Retry(**found.get("retry", {})),
+        recurrence=Recurrence({key: History(**one) for key, one in histories.items()}),
+    )
 
 
 def save_state(config: Config, state: State, uptime_s: float) -> None:
@@ -51,9 +70,17 @@ def save_state(config: Config, state: State, uptime_s: float) -> None:
     in_memory, on_disk = state_paths(config)
     document = asdict(state)
     replace_file(in_memory, json.dumps(document | {"uptime_s": uptime_s}).encode())
-    if not state.schedule.last.number and state.comparisons.last == Finding():
-        return
-    data = json.dumps({name: {"last": part["last"]} for name, part in document.items()}).encode()
-    if not on_disk.exists() or on_disk.read_bytes() != data:
+    data = _durable(document)
+    if data != (on_disk.read_bytes() if on_disk.exists() else _durable(asdict(State()))):
         on_disk.parent.mkdir(exist_ok=True)
         replace_file(on_disk, data)
+
+
+def _durable(document: dict[str, Any]) -> bytes:
+    parts = {name: {"last": part["last"]} for name, part in document.items() if "last" in part}
+    return json.dumps(parts).encode()
+
+
+def tested_path(config: Config) -> Path:
+    """Return the file that a successful test touches, so that a failed delivery is tried again."""
+    return report_path(config).with_name("tested")

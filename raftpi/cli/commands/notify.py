@@ -3,19 +3,34 @@
 import fcntl
 import os
 from argparse import Namespace
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from raftpi.cli.connection import SURVEY_TIMEOUT_S, open_client, survey
-from raftpi.cli.output import print_line
-from raftpi.client.find_cluster import from_config
+from raftpi.cli.output import print_line, print_note
+from raftpi.client.find_cluster import ClusterEndpoints, from_config
 from raftpi.client.tools.comparison import compare_replicas
-from raftpi.config.file import load_config
-from raftpi.config.report_file import report_path, settings_path
+from raftpi.config.environment import DEFAULT_PATH
+from raftpi.config.file import Config, load_config
+from raftpi.config.report_file import SERVICE_RUNTIME, report_path, settings_path
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.health.replicas import Comparison
 from raftpi.notify.check import Check
 from raftpi.notify.delivery import failures, send_heartbeat, send_message
 from raftpi.notify.settings import check_private, read_settings
+from raftpi.notify.state import tested_path
+from raftpi.system.durable_file import replace_file
+
+LAST_VALID = Path(f"{SERVICE_RUNTIME}-notify/last-valid.toml")
+WEBHOOK_HINT = (
+    "a webhook of Home Assistant drops plain text. In place of the URL, set the command "
+    "`curl -fsS --data-urlencode message@- URL`"
+)
+SANDBOX_HINT = (
+    ". On a board the command runs in a sandbox, in which msmtp and s-nail can send mail, but "
+    "bsd-mailx cannot: see docs/MONITORING.md"
+)
 
 
 def notify(arguments: Namespace) -> int:
@@ -25,17 +40,24 @@ def notify(arguments: Namespace) -> int:
             raise ConfigurationError(f"{arguments.validate}: no such file")
         read_settings(Path(arguments.validate))
         return 0
-    config = load_config(arguments.config)
+    is_board = os.path.realpath(arguments.config) == os.path.realpath(DEFAULT_PATH)
+    if arguments.test and is_board and (code := _test_in_unit()) is not None:
+        return code
+    config, source = _load(arguments.config, is_board)
     settings = settings_path(arguments.config)
     _leave_root(settings, Path(config.node.data))
     if arguments.test:
-        return _test(settings, config.me.name)
+        return _test(settings, config)
+    if is_board and source == arguments.config:
+        with suppress(OSError):  # only the service has this directory
+            replace_file(LAST_VALID, Path(source).read_bytes())
+    cluster = partial(from_config, arguments.config, copy=source)
     lock_path = report_path(config).with_name("lock")
     lock_path.parent.mkdir(exist_ok=True)
     with lock_path.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        check = Check(config, settings, lambda: survey(from_config(arguments.config), None))
-        report = check.run(lambda: _compare(arguments.config))
+        check = Check(config, settings, lambda: survey(cluster(), None))
+        report = check.run(lambda: _compare(cluster()))
     for text in check.sent:
         print_line(text)
     if report.delivery_failure:
@@ -45,16 +67,37 @@ def notify(arguments: Namespace) -> int:
     return 0
 
 
-def _compare(config_path: str) -> Comparison:
-    cluster = from_config(config_path)
+def _load(path: str, is_board: bool) -> tuple[Config, str]:
+    """Return the configuration and its file. A mistake in it must not silence its own warning."""
+    try:
+        return load_config(path), path
+    except ConfigurationError:
+        # root must not follow a file that the user raftpi can write.
+        if not (is_board and os.geteuid() and os.access(LAST_VALID, os.R_OK)):
+            raise
+        return load_config(str(LAST_VALID)), str(LAST_VALID)
+
+
+def _compare(cluster: ClusterEndpoints) -> Comparison:
     with open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key) as client:
         return compare_replicas(client)
 
 
-def _test(path: Path, name: str) -> int:
+def _test_in_unit() -> int | None:
+    """Run the test as the timer would, and return its exit code, or None if that is impossible."""
+    from raftpi.notify.unit_copy import installed_unit, run_test
+
+    if unit := installed_unit():
+        if os.geteuid() == 0:
+            return run_test(unit)
+        print_note("only as root does this test run in the sandbox of the real messages")
+    return None
+
+
+def _test(path: Path, config: Config) -> int:
     settings = read_settings(path)
     check_private(path)
-    results = send_message(settings, f"Test message from raftpi on {name}.")
+    results = send_message(settings, f"Test message from raftpi on {config.me.name}.")
     results |= send_heartbeat(settings)
     if not results:
         raise ConfigurationError(
@@ -63,8 +106,14 @@ def _test(path: Path, name: str) -> int:
     for setting, failure in results.items():
         if not failure:
             print_line(f"{setting}: delivered")
+    if "/api/webhook/" in settings.url:
+        print_note(WEBHOOK_HINT)
     if failure := failures(results):
-        raise RaftpiError(f"cannot deliver to {failure}")
+        raise RaftpiError(
+            f"cannot deliver to {failure}{SANDBOX_HINT * bool(results.get('command'))}"
+        )
+    with suppress(OSError):  # without the directory, no delivery waits
+        tested_path(config).touch()
     return 0
 
 

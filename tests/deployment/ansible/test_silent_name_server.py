@@ -3,10 +3,11 @@
 from tests.deployment.ansible.paths import PLAYBOOKS, ROOT
 
 
-def test_all_units_with_a_network_do():
-    units = [path.read_text() for path in ROOT.glob("systemd/raftpi*.service")]
-    found = ["\nEnvironment=RES_OPTIONS=timeout:1\n" in unit for unit in units if "AF_INET" in unit]
-    assert set(found) == {True}
+def test_all_units_with_a_network_do_but_the_one_that_needs_the_internet():
+    units = {path.stem: path.read_text() for path in ROOT.glob("systemd/raftpi*.service")}
+    line = "\nEnvironment=RES_OPTIONS=timeout:1\n"
+    patient = [name for name, unit in units.items() if "AF_INET" in unit and line not in unit]
+    assert patient == ["raftpi-notify"]
 
 
 def test_all_plays_do():

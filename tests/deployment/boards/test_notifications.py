@@ -38,6 +38,10 @@ for path in pathlib.Path("/run/raftpi-notify").glob("state.json"):
     schedule = state["schedule"]
     schedule["changed_s"] = {name: at_s - by_s for name, at_s in schedule["changed_s"].items()}
     schedule["due_s"] = schedule["due_s"] and schedule["due_s"] - by_s
+    for history in state["recurrence"]["histories"].values():
+        history["seen_s"] -= by_s
+        history["since_s"] = history["since_s"] and history["since_s"] - by_s
+        history["checks_s"] = [at_s - by_s for at_s in history["checks_s"]]
     path.write_text(json.dumps(state))
 """
 

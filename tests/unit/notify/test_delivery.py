@@ -33,7 +33,10 @@ def test_failures_are_named_without_the_secret(tmp_path, monkeypatch):
     with receiving(tmp_path / "log") as url:
         assert send_message(Settings(url=f"{url}/429"), "") == {"url": "HTTP status 429"}
         assert "use the final URL" in send_message(Settings(url=f"{url}/301"), "")["url"]
-    assert send_message(Settings(url=url), "") == {"url": "Connection refused"}
+        refused = send_message(Settings(url=f"{url}/400"), "")["url"]
+    assert "apprise" in refused
+    closed = send_message(Settings(url=url), "")["url"]
+    assert (closed, type(closed), type(refused)) == ("Connection refused", delivery.NotSent, str)
     assert send_message(Settings(command="exit 3"), "") == {"command": "exit code 3"}
     monkeypatch.setattr(delivery, "TIMEOUT_S", 0.01)
     assert "not finished" in send_message(Settings(command="sleep 999 | cat"), "")["command"]

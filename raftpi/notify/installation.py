@@ -1,0 +1,31 @@
+"""What is wrong with the installation on this board, although its daemon may run."""
+
+import subprocess
+
+from raftpi.config.file import Config
+from raftpi.config.report_file import SERVICE_RUNTIME
+from raftpi.health.problem import Problem
+
+# With --root it reads the files itself, and so needs no D-Bus.
+IS_ENABLED = ("systemctl", "--root=/", "is-enabled", "raftpi.service")
+ENABLE = "`sudo systemctl enable raftpi`"
+# The answers with which a boot does not start the unit (systemctl(1)).
+_REMEDIES = dict.fromkeys(("disabled", "enabled-runtime", "linked", "linked-runtime"), ENABLE) | {
+    "masked": f"`sudo systemctl unmask raftpi` and {ENABLE}"
+}
+
+
+def installation_problems(config: Config) -> list[Problem]:
+    """Return the problems, which are none if the daemon is no service of systemd."""
+    if config.node.runtime != SERVICE_RUNTIME:
+        return []
+    try:
+        answer = subprocess.run(IS_ENABLED, capture_output=True, text=True, check=False)
+    except FileNotFoundError:
+        return []
+    name, state = config.me.name, answer.stdout.strip()
+    if state not in _REMEDIES:
+        return []
+    reason = f"the daemon on {name} would not start at the next boot, because its unit is {state}"
+    remedy = f"run {_REMEDIES[state]} there, and wait two minutes for the next check"
+    return [Problem(f"unit_disabled:{name}", reason, remedy)]
