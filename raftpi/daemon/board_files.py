@@ -26,6 +26,7 @@ from raftpi.status import ProblemStatus, ReportStatus, ScrubStatus
 from raftpi.system import clock
 from raftpi.system.damage_record import DamageRecord, read_damage, write_damage
 from raftpi.system.file_changes import FileChanges
+from raftpi.transport.rights_file import rights_path
 
 LOOK_S = 10.0
 CLOSE_S = 2.0
@@ -37,8 +38,9 @@ class BoardFiles:
     def __init__(self, config: Config, config_path: str) -> None:
         """Look for the first time, so that no warning is missing after a restart."""
         self._config, self._config_path = config, config_path
-        keys = config.security.keys
-        self._config_changes = FileChanges(Path(config_path), keys and keys / KEY_NAME)
+        keys, trusted = config.security.keys, config.security.trusted
+        key_files = (keys / KEY_NAME, trusted, rights_path(trusted)) if keys else ()
+        self._config_changes = FileChanges(Path(config_path), *key_files)
         self._start_problems: list[ProblemStatus] = []
         self.problems: tuple[ProblemStatus, ...] = ()
         self.data_bytes = 0

@@ -90,6 +90,10 @@ class Check:
         open_ids = recurrence.step(present, now_s()[0])
         recurring = recurrence.problems(name)
         self._own_problems = [*installation_problems(self._config), *recurring]
+        # A board that has restarted learns from the others that what it has told is not over.
+        forgotten = set(self._state.schedule.last.problems) - open_ids
+        recurring += [one for one in problems if one.kind == RECURRING and one.subject in forgotten]
+        open_ids |= {one.subject for one in recurring}
         self._delivery_failure = ""
         if self._settings.can_send:
             statuses = [one for one in found if isinstance(one, NodeStatus)]

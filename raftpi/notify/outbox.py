@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from raftpi.notify.schedule import PERIOD_S
 
-LONGEST_WAIT_S = 4 * 3600
+LONGEST_WAIT_S = 3600
 # A message that was due for a shorter time is dropped, because the router may just have restarted.
 MISSED_S = 570
 

@@ -11,6 +11,7 @@ RECURRING = "recurring"
 QUIET_S = QUIET_US / 1e6
 # So many checks within an hour. Each of three pulled cables is seen by at most one.
 OFTEN_COUNT = 5
+STAYING_S = 1800
 
 
 @dataclass(slots=True, kw_only=True)
@@ -22,6 +23,7 @@ class History:
     - `has_lasted`: it was once present for long enough to be told, and `was_over`: then absent too
     - `is_symptom`: it was only found beside an outage, so perhaps this board was cut off
     - `was_only_hidden`: it was only absent while its board could not be asked
+    - `has_stayed`: it came and went, and then stayed for half an hour, which is worth one message
     """
 
     reason: str = ""
@@ -34,16 +36,19 @@ class History:
     is_recurring: bool = False
     is_symptom: bool = True
     was_only_hidden: bool = True
+    has_stayed: bool = False
 
-    def found(self, uptime_s: float) -> None:
+    def found(self, uptime_s: float, *, follows_crashes: bool) -> None:
         """Note that a check has found the problem."""
         if self.since_s is None:
             self.since_s = uptime_s
             self.was_over |= self.has_lasted and uptime_s - self.seen_s > LASTING_S
         self.seen_s = uptime_s
         self.checks_s = [at_s for at_s in self.checks_s if uptime_s - at_s < QUIET_S]
+        if uptime_s - self.since_s >= STAYING_S:
+            self.has_stayed |= self.is_recurring or follows_crashes
         if uptime_s - self.since_s >= QUIET_S:
-            self.is_recurring = self.was_over = False  # it has stayed
+            self.is_recurring = self.was_over = False
         if uptime_s - self.since_s >= LASTING_S:
             self.has_lasted, self.checks_s = True, []
             self.is_recurring |= self.was_over
@@ -63,12 +68,14 @@ class Recurrence:
         """Take the result of a check, and return the ids of the problems that are open."""
         # A board counts its crashes for an hour by itself. To the owner, they are the same failure
         # as its silence between them.
-        crashing = {f"silent:{one.subject}" for one in problems if one.kind == CRASHES}
+        crashing = {one.id: f"silent:{one.subject}" for one in problems if one.kind == CRASHES}
+        self.histories |= {key: History(seen_s=uptime_s) for key in crashing}
         present = {one.id: one for one in problems if one.kind != CRASHES}
         has_outage = any(one.is_outage for one in problems)
         for key, problem in present.items():
             history = self.histories.setdefault(key, History())
-            history.found(uptime_s)
+            has_crashed = f"{CRASHES}:{problem.subject}" in self.histories
+            history.found(uptime_s, follows_crashes=has_crashed and problem.kind == "silent")
             history.reason, history.remedy = problem.reason, problem.remedy
             history.is_symptom &= has_outage and not problem.is_outage
         for key in self.histories.keys() - present.keys():
@@ -77,7 +84,13 @@ class Recurrence:
             history.was_only_hidden &= has_outage or f"silent:{key.partition(':')[2]}" in present
             if uptime_s - history.seen_s >= QUIET_S:
                 del self.histories[key]
-        return {*crashing, *present, *self._recurring()}
+        keys = {*present, *self._recurring()}
+        returned = {k: h for k in keys if (h := self.histories[k]).is_recurring or h.has_stayed}
+        if not all(one.is_symptom or one.was_only_hidden for one in returned.values()):
+            # Each board has other symptoms of one outage, and so would send its own message.
+            keys -= {key for key, one in returned.items() if one.is_symptom}
+        staying = {f"stays:{key}" for key in keys if self.histories[key].has_stayed}
+        return {*crashing.values(), *keys, *staying}
 
     def problems(self, own_name: str) -> list[Problem]:
         """Return what comes and goes, for people."""

@@ -99,10 +99,30 @@ def add_and_remove_a_strip(board: Board) -> None:
 def send_notifications(board: Board) -> None:
     (steps,) = blocks("docs/MONITORING.md", "sh", "notify.toml")
     as_anna(board, steps.splitlines()[0])
-    board.path("/etc/raftpi/notify.toml").write_text('command = "(id -un; cat) > /tmp/message"')
+    settings, message = board.path("/etc/raftpi/notify.toml"), "/var/lib/raftpi-notify/message"
+    settings.write_text('command = "ls /home"')  # this fails only in the sandbox
+    failed = board.attempt("/usr/local/bin/raftpi", "notify", "--test")
+    assert (failed.returncode, "msmtp" in failed.stderr) == (1, True)
+    settings.write_text(f'command = "(id -un; cat) > {message}"')
     as_anna(board, "sudo raftpi notify --test; sudo systemctl start raftpi-notify")
-    assert board.run("cat", "/tmp/message").startswith("raftpi\nTest")
+    assert board.run("cat", message).startswith("raftpi\nTest")
     assert board.run("journalctl", "--quiet", "--unit", "raftpi-notify.service") == ""
+
+
+def spoil_the_next_start(board: Board) -> None:
+    def ids() -> list[str]:
+        printed = board.attempt("/usr/local/bin/raftpi", "status", "--check", "--json").stdout
+        return [one["id"].partition(":")[0] for one in json.loads(printed)["problems"]]
+
+    config = board.path("/etc/raftpi/raftpi.toml")
+    text = config.read_text()
+    config.write_text(f"{text}\n[unknown]\n")
+    as_anna(board, "sudo systemctl disable raftpi; sudo systemctl start raftpi-notify")
+    wait_until(lambda: ids() == ["config_invalid", "unit_disabled"], "both are found", 30, poll_s=1)
+    config.write_text(text)
+    as_anna(board, "sudo systemctl enable raftpi; sudo systemctl start raftpi-notify")
+    board.run("systemctl", "reload", "raftpi")
+    wait_until(lambda: ids() == [], "both have ended", 30)
 
 
 def test_install_use_and_uninstall(board: Board) -> None:
@@ -129,6 +149,7 @@ def test_install_use_and_uninstall(board: Board) -> None:
     as_anna(board, "sudo systemctl start raftpi-backup")
     assert len(list(board.path("/var/lib/raftpi-backup").glob("*.gz"))) == 1
     send_notifications(board)
+    spoil_the_next_start(board)
     found = findings(board)
     assert [each for each in found.values() if each["verdict"] == "problem"] == []
 

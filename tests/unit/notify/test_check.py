@@ -70,6 +70,30 @@ def test_a_crash_loop_is_one_message_whether_or_not_a_check_finds_the_board_dead
     assert "pi3 has crashed or lost its power 4 times" in told.text
 
 
+def test_boards_that_came_and_went_and_now_stay_away_are_told_once_more(boards):
+    for _ in range(10):
+        boards.run(2, off=[2, 3]), boards.run(2)
+    (told,) = boards.run(90, off=[2, 3])
+    assert told.text.startswith("The cluster is down.")
+
+
+def test_so_is_a_board_that_dies_after_its_crashes(boards):
+    boards.changes[3] = {"crash_count": 4}
+    _, told = boards.run(12) + boards.run(70, off=[3])
+    assert "pi3 does not answer" in told.text
+
+
+def test_a_restart_of_the_sender_does_not_end_the_quiet_hour(boards):
+    for _ in range(10):
+        boards.run(2, off=[3]), boards.run(2)
+    assert boards.run(2, off=[1]) + boards.run(50) == []
+
+
+def test_a_router_that_fails_again_and_again_is_one_message(boards):
+    told = boards.run(6, cut=ALL) + boards.run(4) + boards.run(4, cut=ALL) + boards.run(40)
+    assert [one.board for one in told] == [1]
+
+
 @pytest.mark.parametrize("cables", [ALL, (3, 3, 3)])
 def test_three_pulled_cables_send_nothing(boards, cables):
     for n in cables:
