@@ -53,9 +53,11 @@ def check_next_start(running: Config, stored: Config) -> None:
     me, then = running.me, stored.me
     if stored.node.data == running.node.data and (then.id, then.name) != (me.id, me.name):
         raise ConfigurationError(
-            f"it has the data of node {me.id} ({me.name}), but is now configured as node "
+            f"it has the data of node {me.id} ({me.name}), but raftpi.toml now names node "
             f"{then.id} ({then.name})"
         )
+    if stored.node.data != running.node.data and not os.access(stored.node.data, os.F_OK):
+        raise ConfigurationError(f"raftpi.toml now names {stored.node.data}, which does not exist")
     open_keyring(stored)
 
 
@@ -64,5 +66,6 @@ def start_problem(name: str, error: Exception) -> ProblemStatus:
     return ProblemStatus(
         id=f"config_invalid:{name}",
         reason=f"the daemon on {name} would not start again ({'; '.join(str(error).splitlines())})",
-        remedy="correct that file there, and check it with `sudo raftpi node --check`",
+        remedy="run `make boards`, which also replaces a lost key. Or correct that file by hand, "
+        "and let the user raftpi read it",
     )

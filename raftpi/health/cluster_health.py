@@ -198,8 +198,9 @@ def _backups(statuses: list[NodeStatus]) -> Iterator[Problem]:
     is_due = any(one.backup_count or one.backup_expected_us > OVERDUE_US for one in boards)
     if is_due and all(age_us > OVERDUE_US for age_us in ages_us):
         remedy = (
-            f"make one with `sudo systemctl start raftpi-backup` on {boards[0].name}. Unless the "
-            "boards were off, also see `systemctl status raftpi-backup.timer raftpi-backup` there"
+            f"make one with `sudo systemctl start raftpi-backup` on {boards[0].name}, and wait a "
+            "minute. Unless the boards were off, also see `systemctl status raftpi-backup.timer "
+            "raftpi-backup` there"
         )
         yield Problem("backup_old", "this cluster has no backup from the last two days", remedy)
 

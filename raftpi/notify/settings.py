@@ -48,7 +48,8 @@ def read_settings(path: Path) -> Settings:
             raise ConfigurationError(f"{path}: {name} has only spaces")
         if name.endswith("url") and value and not _is_url(value):
             raise ConfigurationError(
-                f"{path}: {name} must be like https://HOST/PATH, in ASCII and without spaces"
+                f"{path}: {name} must be like https://HOST/PATH, in ASCII and without spaces. "
+                "Other URLs need `apprise` as the command: see docs/MONITORING.md"
             )
     if document.get("url") and document.get("command"):
         raise ConfigurationError(f"{path}: set either url or command, not both")

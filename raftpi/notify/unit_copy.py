@@ -4,6 +4,8 @@ The unit itself may be busy with a comparison for many minutes. The copy has the
 """
 
 import os
+import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -11,7 +13,7 @@ from tempfile import TemporaryDirectory
 
 from raftpi.errors import RaftpiError
 
-UNIT = "raftpi-notify.service"
+UNIT, TIMER = "raftpi-notify.service", "raftpi-notify.timer"
 # It exists only while systemd runs (sd_booted(3)), and systemd finds new files without a reload.
 RUNTIME_UNITS = Path("/run/systemd/system")
 IS_COPY = "NOTIFY_TEST_IN_UNIT"
@@ -21,13 +23,23 @@ def installed_unit() -> str:
     """Return the text of the unit, or "" if there is none or this process runs in its copy."""
     if IS_COPY in os.environ or not RUNTIME_UNITS.is_dir():
         return ""
-    text = _systemctl("cat", UNIT).stdout
+    # Each file begins with its path, and must not continue the last section of the one before.
+    text = re.sub(r"(?m)^# /\S+\.conf$", "[X-Drop-In]", _systemctl("cat", UNIT).stdout)
     return text if _commands(text) else ""
+
+
+def is_timer_stopped() -> bool:
+    """Return whether systemd runs, but would start no real check."""
+    if IS_COPY in os.environ or not RUNTIME_UNITS.is_dir():
+        return False
+    return not installed_unit() or _systemctl("is-active", TIMER).returncode != 0
 
 
 def run_test(unit_text: str) -> int:
     """Print the output of the test, and return its exit code. Needs root. Raises RaftpiError."""
     copy = RUNTIME_UNITS / f"raftpi-notify-test-{os.getpid()}.service"
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)  # so that the copy is deleted
     with TemporaryDirectory(dir="/run") as directory:
         output, errors = Path(directory, "output"), Path(directory, "errors")
         output.touch()

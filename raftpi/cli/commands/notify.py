@@ -85,8 +85,10 @@ def _compare(cluster: ClusterEndpoints) -> Comparison:
 
 def _test_in_unit() -> int | None:
     """Run the test as the timer would, and return its exit code, or None if that is impossible."""
-    from raftpi.notify.unit_copy import installed_unit, run_test
+    from raftpi.notify.unit_copy import TIMER, installed_unit, is_timer_stopped, run_test
 
+    if is_timer_stopped():
+        print_note(f"no real message is sent, because {TIMER} is stopped or its service is masked")
     if unit := installed_unit():
         if os.geteuid() == 0:
             return run_test(unit)

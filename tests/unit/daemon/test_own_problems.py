@@ -65,7 +65,9 @@ def test_new_kernels_show_a_failed_disk_only_in_its_options(path, monkeypatch):
     assert ids(files_of(path)) == ["disk_read_only:pi1"]
 
 
-@pytest.mark.parametrize(("old", "new"), [("[node]", "[nod"), ('name = "pi1"', 'name = "pi9"')])
+@pytest.mark.parametrize(
+    ("old", "new"), [("[node]", "[nod"), ('/data"', '/gone"'), ('name = "pi1"', 'name = "pi9"')]
+)
 def test_a_configuration_that_would_not_start_is_a_problem_until_it_is_corrected(path, old, new):
     files, text = files_of(path), path.read_text()
     path.write_text(text.replace(old, new))
