@@ -21,6 +21,8 @@ from tests.deployment.systemd.unit_file import (
     STRIP,
     SYSUSERS,
     TMPFILES,
+    WIFI,
+    WIFI_TIMER,
 )
 
 pytestmark = pytest.mark.root
@@ -51,8 +53,8 @@ def systemd_is_installed() -> None:
 
 @pytest.mark.parametrize(
     "unit",
-    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT, NOTIFY],
-    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt", "notify"],
+    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT, NOTIFY, WIFI],
+    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt", "notify", "wifi"],
 )
 def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
     done = run("systemd-analyze", "security", "--offline=true", "--no-pager", str(unit))
@@ -74,6 +76,8 @@ def test_systemd_understands_every_line(tmp_path: Path) -> None:
         BACKUP_TIMER,
         NOTIFY,
         NOTIFY_TIMER,
+        WIFI,
+        WIFI_TIMER,
     ):
         # The programs exist only on boards. Everything else is the same as there.
         text = re.sub(r"(?m)^(ExecStart(?:Post)?=[-+]*)\S+", r"\1/bin/true", unit.read_text())

@@ -33,7 +33,9 @@
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
 
 - name: Start the regular check
-  ansible.builtin.import_tasks: start_notify_timer.yml
+  ansible.builtin.import_tasks: start_timer.yml
+  vars:
+    raftpi_timer_unit: raftpi-notify.timer
   when: raftpi_release_can_notify
 
 - name: Stop the regular check, which this release does not have

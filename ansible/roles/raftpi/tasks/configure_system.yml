@@ -15,6 +15,12 @@
     - Reload NetworkManager
     - Turn off Wi-Fi power save
 
+- name: Retry Wi-Fi after a failed handshake
+  ansible.builtin.import_tasks: start_timer.yml
+  vars:
+    raftpi_timer_unit: raftpi-wifi.timer
+  when: raftpi_tune_network | bool and raftpi_survey.has_network_manager and raftpi_survey.wireless != []
+
 # It is changed later, one board at a time.
 - name: Compare the static address with the current settings
   when: raftpi_static_address | default("", true) != "" and raftpi_survey.has_network_manager

@@ -1,0 +1,60 @@
+"""The retry of a failed Wi-Fi connection: which boards get it, and when it acts."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from tests.deployment.ansible.paths import ROLE, ROOT
+from tests.deployment.systemd.unit_file import WIFI, read_unit
+
+
+@pytest.mark.parametrize(
+    ("device", "profile", "acts"),
+    [
+        ("wifi:disconnected", "802-11-wireless:yes", True),
+        ("wifi:connected\nwifi-p2p:disconnected", "802-11-wireless:yes", False),
+        ("wifi:disconnected", "802-11-wireless:no", False),
+        ("wifi:disconnected", "802-3-ethernet:yes", False),
+    ],
+)
+def test_it_acts_only_while_wifi_is_set_up_and_not_connected(tmp_path, device, profile, acts):
+    (tmp_path / "nmcli").write_text('#!/bin/sh\nprintenv "$3"\n')
+    (tmp_path / "nmcli").chmod(0o755)
+    conditions = read_unit(WIFI).all("ExecCondition")
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "device": device, "connection": profile}
+    done = subprocess.run(["sh", "-c", " && ".join(conditions)], env=environment, check=False)
+    assert done.returncode == (0 if acts else 1)
+
+
+@pytest.mark.slow
+def test_only_boards_with_wifi_get_the_units(ansible, tmp_path):
+    survey = {
+        "has_network_manager": True,
+        "wireless": ["wlan0"],
+        "files": {},
+        "boot_config": "",
+        **dict.fromkeys(("has_watchdog", "has_system_watchdog", "has_avahi", "has_iw"), False),
+    }
+    hosts = {
+        "wifi": {"raftpi_survey": survey},
+        "wired": {"raftpi_survey": survey | {"wireless": []}},
+        "untuned": {"raftpi_survey": survey, "raftpi_tune_network": False},
+    }
+    (tmp_path / "hosts.json").write_text(json.dumps({"raftpi": {"hosts": hosts}}))
+    # The play ends before its handlers, which need a running systemd.
+    tasks = [
+        {"import_role": {"name": str(ROLE), "tasks_from": "configure_system.yml"}},
+        {"meta": "end_play"},
+    ]
+    play = {"hosts": "raftpi", "connection": "local", "gather_facts": False, "become": False}
+    play |= {"vars": {"raftpi_repository": str(ROOT)}, "tasks": tasks}
+    (tmp_path / "play.yml").write_text(json.dumps([play]))
+    done = ansible("ansible-playbook", "-C", "-i", tmp_path / "hosts.json", tmp_path / "play.yml")
+    assert done.returncode == 0, done.stdout + done.stderr
+    changed = [line for line in done.stdout.splitlines() if line.startswith("changed:")]
+    assert [line for line in changed if "raftpi-wifi" in line] == [
+        "changed: [wifi] => (item=raftpi-wifi.service)",
+        "changed: [wifi] => (item=raftpi-wifi.timer)",
+    ]
