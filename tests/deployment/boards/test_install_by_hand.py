@@ -138,6 +138,8 @@ def test_install_use_and_uninstall(board: Board) -> None:
         "raftpi-backup.timer",
         "raftpi-notify.service",
         "raftpi-notify.timer",
+        "raftpi-wifi.service",
+        "raftpi-wifi.timer",
     }
     for unit in ("raftpi", "raftpi-led", "raftpi-backup.timer", "raftpi-notify.timer"):
         assert board.run("systemctl", "is-active", unit).strip() == "active"

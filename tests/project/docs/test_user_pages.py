@@ -37,6 +37,7 @@ SHIPPED = ("raftpi", "ansible", "systemd", "deploy", "examples")
 # Files that the reader creates or copies.
 READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml"}
 READERS_PATHS = {
+    "/etc/msmtprc",
     "ansible/inventory.yml",
     "ansible/inventory.draft.yml",
     "ansible/known-access.txt",
