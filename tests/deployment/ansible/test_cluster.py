@@ -229,3 +229,23 @@ def test_a_new_cluster_is_told_what_each_board_knows() -> None:
         [*printed, "off"], hostvars | {"off": {"held": {}}}, "held"
     )
     assert " ".join(options) == "--min-revision 9 --longest-ttl 90000ms --min-revision 7"
+
+
+OLD_VOTERS, NEW_VOTERS = ({"a": "pi1", "b": "pi2", card: "pi3"} for card in ("old", "new"))
+
+
+@pytest.mark.parametrize("last_index", [8, 10])
+@pytest.mark.parametrize(
+    ("voter_sets", "expected"),
+    [
+        ([OLD_VOTERS], ("lost", ["pi2", "pi3"])),
+        ([OLD_VOTERS, NEW_VOTERS], ("lost", ["pi2", "pi3"])),
+        ([NEW_VOTERS], ("stopped", ["pi2"])),
+    ],
+)
+def test_a_new_sd_card_counts_only_when_it_has_its_vote(voter_sets, expected, last_index) -> None:
+    first, third = holds(9, *ALL), holds(last_index, *ALL)
+    first["directories"][0] |= {"replica_id": "a", "voter_sets": voter_sets}
+    third["directories"][0] |= {"replica_id": "new", "voter_sets": voter_sets}
+    found = remains(h1=first, h3=third)
+    assert (found["state"], found["lost"]) == expected

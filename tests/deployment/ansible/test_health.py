@@ -259,3 +259,10 @@ def test_a_board_of_an_earlier_cluster_does_not_run_and_can_be_added() -> None:
 def test_a_board_that_is_no_member_is_no_obstacle() -> None:
     pair = [node(1, voter_count=2, peers=[{"id": 2}]), node(2, voter_count=2)]
     assert health.restart_error(status(*pair, node(3, **EMPTY_DIRECTORY)), 2) == ""
+
+
+def test_the_leader_of_a_recovered_cluster_is_newer_than_one_with_a_higher_term() -> None:
+    old = node(1, term=9, peers=PEERS)
+    new = node(2, role="leader", leader=2, term=4, commit_index=2**40, peers=[])
+    hostvars = {"h1": {"raftpi_initial_status": {"stdout": status(old, new)}}}
+    assert health.known_nodes([{"id": 1, "host": "h1"}], hostvars)["members"] == [2]

@@ -23,11 +23,11 @@ def cluster(boards, hostvars, without=""):
     found = {"command_host": "", "leader": "", "members": [], "conditions": {}}
     candidates = []
     for board in boards:
-        nodes = _nodes((hostvars[board["host"]].get("raftpi_initial_status") or {}).get("stdout"))
+        nodes = nodes_in((hostvars[board["host"]].get("raftpi_initial_status") or {}).get("stdout"))
         own = next((node for node in nodes if node["id"] == board["id"]), {})
         if own.get("online"):
             found["conditions"][board["name"]] = own["condition"]
-        leader = _leader(nodes)
+        leader = _leader_with_majority(nodes)
         if leader and own.get("leader") == leader["id"] and str(without) not in _names(board):
             candidates.append((_age(leader), board["host"], leader))
     if candidates:
@@ -104,7 +104,7 @@ def unreachable(boards, hostvars):
 
 def has_leader(output):
     """Return whether there is a leader that hears a majority."""
-    return _leader(_nodes(output)) is not None
+    return _leader_with_majority(nodes_in(output)) is not None
 
 
 def unread_data_error(boards, hostvars, variable, lost_names):
@@ -150,7 +150,7 @@ def recovery_state(boards, hostvars, before_failed_entry=False):
 
     Each board has stored the output of `raftpi recover --json` in _raftpi_probe. `best` is the
     board with the most complete data, `others` the names of the other voters of its cluster, and
-    `lost` those of them that have no data, and all boards that cannot be reached. `lines` says
+    `lost` the voters whose data is gone, and all boards that cannot be reached. `lines` says
     what each board holds. `state`:
 
     - empty: no board has data that can be read
@@ -190,7 +190,7 @@ def recovery_state(boards, hostvars, before_failed_entry=False):
         key=lambda one: (one["last_index"] // CLUSTER_STEP, one["last_term"], one["last_index"]),
     )
     others = [name for name in best["voters"] if name != best["name"]]
-    lost = [name for name in others if name not in [one["name"] for one in held]]
+    lost, has_majority = _lost_voters(best, held)
     if "leader" in [node["role"] for node in running]:
         state = "works"
     elif best.get("failed_entry"):
@@ -198,11 +198,26 @@ def recovery_state(boards, hostvars, before_failed_entry=False):
     elif not others:
         state = "works"
     else:
-        state = "lost" if 2 * len(lost) >= len(best["voters"]) else "stopped"
+        state = "stopped" if has_majority else "lost"
     # They may have become voters after the best data was written.
     lost += [name for name in unreachable(boards, hostvars) if name not in lost]
     best = {"host": best["host"], "name": best["name"]}
     return {"lines": lines, "state": state, "best": best, "others": others, "lost": lost}
+
+
+def _lost_voters(best, held):
+    """Return the names of the voters whose data is gone, and whether the rest can elect a leader.
+
+    A board with a new SD card has its old name, but not the vote of the old card. While the members
+    change, the old and the new voters each need a majority. Older releases print only names.
+    """
+    if all("replica_id" in one for one in held):
+        sets, present = best["voter_sets"], {one["replica_id"] for one in held}
+    else:
+        sets, present = [{name: name for name in best["voters"]}], {one["name"] for one in held}
+    lost = [name for voters in sets for key, name in voters.items() if key not in present]
+    has_majority = all(2 * len(present & voters.keys()) > len(voters) for voters in sets)
+    return [*dict.fromkeys(lost)], has_majority
 
 
 def old_cluster_options(hosts, hostvars, variable):
@@ -261,32 +276,39 @@ def _document(output):
     return document if isinstance(document, dict) else {}
 
 
-def _nodes(output):
+def nodes_in(output):
     """Return the nodes in the output of `raftpi status --json`."""
-    return _document(output).get("nodes") or []
+    found = _document(output).get("nodes")
+    return found if isinstance(found, list) else []
 
 
-def _leader(nodes):
-    """Return the newest leader that hears a majority, or None."""
-    return max(filter(_leads, nodes), key=_age, default=None)
+def newest_leader(nodes, counts):
+    """Return the newest of the leaders for which `counts` is true, or None."""
+    leaders = [node for node in nodes if node.get("online") and node.get("role") == "leader"]
+    return max(filter(counts, leaders), key=_age, default=None)
 
 
-def _leads(node):
-    is_leader = node.get("online") and node.get("role") == "leader"
-    return bool(is_leader and node["quorum_silence_us"] <= node["election_max_us"])
+def members_of(leader):
+    """Return the members that a leader knows. It is none itself while it is being removed."""
+    own = [leader] if leader.get("standing") != "none" else []
+    return sorted([*own, *(leader.get("peers") or [])], key=lambda one: one["id"])
+
+
+def _leader_with_majority(nodes):
+    """Return the leader that can change the members now, or None."""
+    return newest_leader(nodes, lambda one: one["quorum_silence_us"] <= one["election_max_us"])
 
 
 def _age(leader):
-    return (leader["commit_index"] // CLUSTER_STEP, leader["term"])
+    return ((leader.get("commit_index") or 0) // CLUSTER_STEP, leader.get("term") or 0)
 
 
 def _members(leader):
     limit_us = 3 * leader["election_max_us"]
-    own = [leader | {"is_heard": True}] if leader["standing"] != "none" else []
-    peers = [peer | {"is_heard": 0 <= peer["heard_us_ago"] < limit_us} for peer in leader["peers"]]
     return [
-        {name: one[name] for name in ("id", "name", "standing", "is_heard")}
-        for one in sorted([*own, *peers], key=lambda one: one["id"])
+        {name: one[name] for name in ("id", "name", "standing")}
+        | {"is_heard": one is leader or 0 <= one["heard_us_ago"] < limit_us}
+        for one in members_of(leader)
     ]
 
 

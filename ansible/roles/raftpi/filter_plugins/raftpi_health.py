@@ -4,23 +4,17 @@ Each function takes the output of the command unchanged. It may be empty or an e
 daemon does not run.
 """
 
-import json
+import runpy
 from itertools import chain
+from pathlib import Path
+
+# Ansible loads each filter file alone, so one cannot import another.
+_cluster = runpy.run_path(str(Path(__file__).with_name("raftpi_cluster.py")))
+nodes = _cluster["nodes_in"]
 
 ROLES = ("leader", "follower")
-# The conditions of a daemon with an empty data directory.
-WAITING = ("lost_memory", "founding")
+WAITING = _cluster["WAITING"]
 ACTION = "  NEEDS MANUAL ACTION: "
-
-
-def nodes(output):
-    """Return the nodes in the output, or [] if there are none."""
-    try:
-        document = json.loads(output)
-    except (TypeError, ValueError):
-        return []
-    found = document.get("nodes") if isinstance(document, dict) else None
-    return found if isinstance(found, list) else []
 
 
 def known_nodes(members, hostvars):
@@ -293,11 +287,13 @@ def _seen(variables):
 
 def _member_ids(found):
     """Return the ids of all members, as the newest leader knows them, or [] without a leader."""
-    leaders = [node for node in found if node.get("role") == "leader" and _is_healthy(node)]
-    if not leaders:
-        return []
-    leader = max(leaders, key=lambda node: node.get("term") or 0)
-    return sorted({leader["id"], *(peer["id"] for peer in leader.get("peers") or [])})
+    leader = _healthy_leader(found)
+    return sorted({one["id"] for one in _cluster["members_of"](leader)}) if leader else []
+
+
+def _healthy_leader(found):
+    """Return the leader, also if it hears no majority at the moment, or None."""
+    return _cluster["newest_leader"](found, _is_healthy)
 
 
 def _is_no_member(node, found):

@@ -59,9 +59,9 @@
 - name: Print how to make a new cluster
   ansible.builtin.debug:
     msg: >-
-      Nothing was changed. If {{ raftpi_recovery_state.lost | join(' or ') }} can still start, start them, and nothing is lost. If
+      Nothing was changed. If {{ raftpi_recovery_state.lost | join(' or ') }} can still start with the old SD card, start them, and nothing is lost. If
       not, make a new cluster from the data of {{ raftpi_recovery_state.best.name }}. What the others confirmed later is lost, and
-      they must stay off: make boards-recover raftpi_lost={{ raftpi_recovery_state.lost | join(',') }}{{
+      those cards must stay off: make boards-recover raftpi_lost={{ raftpi_recovery_state.lost | join(',') }}{{
       ' raftpi_before_failed_entry=true' if raftpi_before_failed_entry | bool else '' }}
   when: raftpi_recovery_state.state == "lost" and raftpi_unconfirmed_lost_names != []
   run_once: true
@@ -96,13 +96,15 @@
         name: raftpi
         state: stopped
 
+    # The best board is itself named as lost if its vote belongs to its old SD card.
     - name: Make a new cluster from the best data
       ansible.builtin.command:
         argv: >-
           {{ ['/usr/local/bin/raftpi', 'recover', '--new-cluster'] + raftpi_new_cluster_options
           + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_probe')
           + (['--before-failed-entry'] if raftpi_before_failed_entry | bool else [])
-          + ((['--lost'] + raftpi_recovery_state.others if raftpi_recovery_state.others else []) + raftpi_lost_options) | unique | list }}
+          + ((['--lost'] + raftpi_recovery_state.others if raftpi_recovery_state.others else []) + raftpi_lost_options)
+          | reject('equalto', raftpi_recovery_state.best.name) | unique | list }}
       changed_when: true
       when: inventory_hostname == raftpi_recovery_state.best.host
 
