@@ -6,8 +6,10 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 
 from installer import paths, request
+from installer.apply import apply
 from installer.playbooks import Ansible
 from installer.session import Session
+from installer.single_playbook import run_playbook
 from raftpi.errors import KeyProblem, UsageError
 
 
@@ -31,9 +33,9 @@ def _run(wanted: request.Request) -> int:
     with ExitStack() as stack:
         session = Session(wanted, Ansible(wanted.variables), stack)
         if wanted.playbook:
-            session.run_playbook()
+            run_playbook(session)
             return 0
-        return 0 if session.apply() else 1
+        return 0 if apply(session) else 1
 
 
 if __name__ == "__main__":

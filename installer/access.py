@@ -7,12 +7,12 @@ removed.
 
 import hashlib
 import json
-from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from installer import paths, role, yaml_text
+from installer import members, paths, role, yaml_text
 from installer.board import Board
-from installer.state import State, Table, cluster_of, current
+from installer.members import current
+from installer.state import State, Table
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
 
@@ -51,13 +51,13 @@ def check_boards(listed: Iterable[Board], states: Sequence[State]) -> None:
 
     They take the keys of each board in the inventory from that board, or else from any other one.
     """
-    members, reached = _member_ids(states), {state.board.name: state for state in states}
-    trusted = [state.trusted_ids for state in with_keys(states) if state.id in members]
+    member_ids, reached = members.certain_ids(states), {state.board.name: state for state in states}
+    trusted = [state.trusted_ids for state in with_keys(states) if state.id in member_ids]
     found = []
     for board in listed:
         own, holders = reached.get(board.name), [board.id in ids for ids in trusted]
         has_old_keys = own.id and own.has_data if own else any(holders)
-        if board.id and board.id not in members and has_old_keys and not all(holders):
+        if board.id and board.id not in member_ids and has_old_keys and not all(holders):
             found.append(board.name)
     if found:
         raise UsageError(REMOVED_BOARDS.format(paths.INVENTORY, ", ".join(found)))
@@ -71,6 +71,13 @@ def remember(entries: Iterable[Table], *, are_applied: bool = False) -> None:
     hashes = {*map(_hash, entries)} | (set() if are_applied else _known())
     if hashes != _known():
         replace_file(paths.KNOWN_ACCESS, "".join(f"{one}\n" for one in sorted(hashes)).encode())
+
+
+def remember_result(states: Sequence[State]) -> None:
+    """Forget earlier entries, if all members have those of the inventory. Raises OSError."""
+    listed = members.ids(members.in_files(current(states)))
+    if listed and listed <= {one.id for one in states} and changes(states) == ([], []):
+        remember(wanted(states), are_applied=True)
 
 
 def wanted(states: Sequence[State]) -> list[Table]:
@@ -98,15 +105,6 @@ def changes(states: Sequence[State]) -> tuple[list[str], list[str]]:
 
 def label(entry: Table) -> str:
     return f"the {'key' if 'public' in entry else 'token'} {yaml_text.value(entry.get('name'))}"
-
-
-def _member_ids(states: Sequence[State]) -> set[int]:
-    """Return those that the leader lists, or without one, that most boards list."""
-    if members := cluster_of(states)["members"]:
-        return {member["id"] for member in members}
-    installed = [state for state in states if state.id]
-    counts = Counter(member["id"] for state in installed for member in state.members)
-    return {number for number, count in counts.items() if 2 * count > len(installed)}
 
 
 def _replaced(states: Sequence[State]) -> list[Table]:

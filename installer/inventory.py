@@ -58,18 +58,17 @@ def read() -> str:
 
 def check_syntax() -> None:
     """Raise UsageError if it is no valid YAML. Ansible would add the errors of other formats."""
-    # Ansible prefers this parser too. It accepts more than the other one.
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
         content = paths.INVENTORY.read_bytes()
         if not content.startswith(b"#!"):  # an inventory script
-            yaml.compose(content, loader)
+            yaml.compose(content, yaml_text.LOADER)
     except (OSError, yaml.reader.ReaderError):
         return  # there may be none yet; Ansible reports all else
     except yaml.MarkedYAMLError as error:
         raise UsageError(
             f"{paths.INVENTORY} is no valid YAML in or before line {error.problem_mark.line + 1}: "
-            f"{error.problem}.\nIndent with spaces, and write a space after each colon."
+            f"{error.problem}.\nIndent with spaces, and write a space after each colon. "
+            "All settings of a board, or under `vars:`, must begin in the same column."
         ) from None
 
 

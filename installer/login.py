@@ -30,17 +30,24 @@ def log_in(ansible: Ansible, stack: ExitStack) -> list[Board]:
     return ansible.probe()
 
 
-def wait_until_ready(ansible: Ansible, boards: list[Board], if_lost: str) -> None:
-    """Wait for apt and cloud-init. Raises UsageError with all problems of all boards.
+def wait_until_ready(
+    ansible: Ansible, boards: list[Board], if_lost: str, *, allows_silent: bool = False
+) -> list[Board]:
+    """Wait for apt and cloud-init, and return the boards. Raises UsageError with all problems.
 
-    `if_lost` is the advice for a cluster with a board that cannot be reached.
+    `if_lost` is the advice for a cluster with a board that cannot be reached. With
+    `allows_silent`, such a board alone is no reason to stop.
     """
     began_s = _now_s()
     reported = ""
-    while not (found := checks.problems(boards, _now_s())):
+    while True:
+        silent = [one for one in boards if one.is_silent and any(b.is_installed for b in boards)]
+        found = checks.problems(boards, _now_s())
+        if found and not (allows_silent and found == checks.login_problems(silent)):
+            break
         busy = ", ".join(board.host for board in boards if board.is_busy)
         if not busy:
-            return
+            return boards
         if _now_s() - began_s > APT_LIMIT_S:
             found = [f"{busy}: apt or cloud-init does not end.\n    Look there with: ps axf"]
             break
@@ -49,9 +56,7 @@ def wait_until_ready(ansible: Ansible, boards: list[Board], if_lost: str) -> Non
             reported = busy
         time.sleep(APT_POLL_S)
         boards = ansible.probe()
-    if any(one.is_silent for one in boards) and any(one.is_installed for one in boards):
-        found.append(if_lost)
-    raise UsageError("\n\n".join([*found, LAST_LINE]))
+    raise refusal([*found, if_lost] if silent else found)
 
 
 def reached(boards: list[Board]) -> list[Board]:
@@ -59,10 +64,14 @@ def reached(boards: list[Board]) -> list[Board]:
     found = [board for board in boards if board.is_usable]
     problems = checks.login_problems(boards)
     if not found:
-        raise UsageError("\n\n".join([*problems, LAST_LINE]))
+        raise refusal(problems)
     for problem in problems:
         print(f"WARNING: {problem}")
     return found
+
+
+def refusal(problems: list[str]) -> UsageError:
+    return UsageError("\n\n".join([*problems, LAST_LINE]))
 
 
 def _now_s() -> float:

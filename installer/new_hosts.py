@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from installer import inventory, rebuild
+from installer import inventory, members, rebuild
 from installer.board import Board
-from installer.state import State, Table, cluster_of, current
+from installer.members import current
+from installer.state import State, Table
 from raftpi.errors import UsageError
 
 
@@ -47,16 +48,16 @@ def entry(new: State, others: Sequence[State], *, names_user: bool) -> tuple[Sta
             "was changed.\nIf you no longer need its data, uninstall raftpi there first."
         )
     tables = [(member, one) for one in installed for member in one.members]
-    members = [member for member, _ in tables] + cluster_of(others)["members"]
-    known = [pair for pair in tables if pair[0]["id"] not in listed and new.is_member(pair[0])]
+    used = members.in_files(installed) + members.of_leader(others)
+    known = [pair for pair in tables if pair[0]["id"] not in listed and new.matches(pair[0])]
     if known:
         member, source = known[0]
         name, all_variables = rebuild.host(member, new, source)
         variables = {k: v for k, v in all_variables.items() if new.wanted.settings.get(k) != v}
     else:
-        number = new.id or max(listed | {member["id"] for member in members}) + 1
+        number = new.id or max(listed | members.ids(used)) + 1
         taken = {name for one in others for name in (one.board.name, one.wanted.name)}
-        name = inventory.free_name(new.board, number, taken | {one["name"] for one in members})
+        name = inventory.free_name(new.board, number, taken | {one["name"] for one in used})
         variables = inventory.host(new.board, number, with_user=names_user or not new.board.user)
     wanted = replace(new.wanted, id=variables["raftpi_id"], name=name)
     return replace(new, board=replace(new.board, name=name), wanted=wanted), variables

@@ -3,11 +3,13 @@
 import shlex
 import shutil
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from installer import access, credentials, plan
-from installer.state import State, current
+from installer import access, credentials
+from installer.board import Board
+from installer.members import current
+from installer.state import State
 
 COMMAND = Path(sys.executable).with_name("raftpi")
 NO_ACCESS = "The inventory lists no key of this computer. To add one: make boards YES=1"
@@ -55,7 +57,9 @@ def after_playbook(states: Sequence[State]) -> None:
         print("\n" + "\n".join(filter(None, parts)))
 
 
-def report(states: Sequence[State], advice: str) -> str:
+def report(
+    states: Sequence[State], advice: str, left: Sequence[str], verdict_of: Callable[[Board], str]
+) -> str:
     """Let this computer use the cluster, and return the last lines of `make boards`."""
     source, has_access = (current(states) or states)[0], use_cluster(states)
     parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
@@ -64,16 +68,15 @@ def report(states: Sequence[State], advice: str) -> str:
         if has_access and credentials.token_path().exists():
             parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"
     parts.append(_path_advice())
-    left = plan.left_to_do(states)
     is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
     if not has_access and not source.wanted.is_insecure:
         is_removed = credentials.public_key() in access.removed_identities(states)
-        left.append(KEY_REMOVED if is_removed else NO_ACCESS)
+        left = [*left, KEY_REMOVED if is_removed else NO_ACCESS]
     elif is_healthy and not left:
         parts.append(COMMANDS)
     # This computer may be unable to reach a cluster that works.
-    on_board = source.text("verdict").strip()
-    if not is_healthy and on_board.splitlines()[:1] not in ([], verdict.splitlines()[:1]):
+    on_board = "" if is_healthy else verdict_of(source.board).strip()
+    if on_board.splitlines()[:1] not in ([], verdict.splitlines()[:1]):
         parts.append(f"`raftpi status --check` on {source.wanted.name}:\n{on_board}")
     parts.append(verdict and f"`raftpi status --check` on this computer:\n{verdict}")
     if left:

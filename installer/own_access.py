@@ -8,8 +8,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from installer import access, credentials, inventory, next_steps, paths, rebuild, role, yaml_text
+from installer.members import current
 from installer.request import Request
-from installer.state import State, current
+from installer.state import State
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
 from raftpi.web.tokens import read_tokens
@@ -21,7 +22,7 @@ REMOVE_LOST = """\
 This computer is {name}. If another one is lost, delete its SSH key in ~/.ssh/authorized_keys on
 each board, and its line under raftpi_clients in ansible/inventory.yml. Then run, with its name:
 {remove_token}    make boards
-While a board is off, run `make boards-site` instead, and `make boards` when it is back."""
+If a board is off, run `make boards` again when it is back."""
 
 
 def fetch_tokens(states: Sequence[State]) -> bool:

@@ -3,8 +3,10 @@
 import re
 from collections.abc import Iterable, Sequence
 
-from installer import access, role
-from installer.state import State, as_member, cluster_of, current
+from installer import access, members, role
+from installer.board import Board
+from installer.members import current
+from installer.state import State, as_member, cluster_of
 from raftpi.errors import UsageError
 
 NO_MAJORITY = """\
@@ -14,7 +16,7 @@ This shows what they hold, and how to go on: make boards-recover"""
 
 def without_vote(states: Sequence[State]) -> dict[str, list[State]]:
     """Return the boards that need a vote, by the playbook that gives it. replace.yml is first."""
-    cluster, ids = cluster_of(states), _member_ids(states)
+    cluster, ids = cluster_of(states), members.possible_ids(states)
     found: dict[str, list[State]] = {"replace": [], "add": []}
     if not any(state.has_data for state in states):
         return {}
@@ -35,7 +37,11 @@ def without_vote(states: Sequence[State]) -> dict[str, list[State]]:
 def check_majority(states: Sequence[State]) -> None:
     """Raise UsageError if too many members have lost their data to replace them."""
     empty = without_vote(states).get("replace", [])
-    if empty and not cluster_of(states)["leader"] and 2 * len(empty) >= len(_member_ids(states)):
+    if (
+        empty
+        and not cluster_of(states)["leader"]
+        and 2 * len(empty) >= len(members.possible_ids(states))
+    ):
         raise UsageError(NO_MAJORITY.format(names(empty)))
 
 
@@ -60,12 +66,36 @@ def steps(states: Sequence[State]) -> list[str]:
             *found,
             "Start a new, empty cluster. (`make boards-restore` can then load a backup.)",
         ]
-    if changed := sorted({name for state in current(states) for name in _changed_settings(state)}):
-        found.append(f"Change {', '.join(changed)}.")
+    return found + _change_steps(_changed_settings(states), *access.changes(states))
+
+
+def partial_steps(states: Sequence[State]) -> list[str]:
+    """Return a sentence for each step of partial.yml."""
+    settings = [name for name in _changed_settings(states) if name in role.MESSAGE_SETTINGS]
     granted, removed = access.changes(states)
-    found += [f"Install {', '.join(granted)}."] if granted else []
-    found += [f"Remove {', '.join(removed)}."] if removed else []
-    return found
+    limited = {access.label(one) for one in access.wanted(states) if one.get("role") == "limited"}
+    found = _change_steps(settings, [one for one in granted if one not in limited], removed)
+    found += [
+        f"Give {one} no new rights yet, only take old ones away."
+        for one in granted
+        if one in limited
+    ]
+    return found or ["Check the settings for messages, the keys and the tokens."]
+
+
+def left_after_partial(states: Sequence[State], silent: Sequence[Board]) -> list[str]:
+    """Return a sentence for each thing that must wait until the `silent` boards answer."""
+    found = [
+        f"{board.name}: All changes. It keeps its old settings, and accepts old keys and tokens."
+        for board in silent
+    ]
+    groups: dict[str, list[State]] = {}
+    for state in current(states):
+        for step in _change_steps(_changed_settings([state]), *access.changes([state])):
+            groups.setdefault(step, []).append(state)
+    found += [f"{names(boards)}: {step}" for step, boards in groups.items()]
+    found.append(f"{names(states)}: Check all other files and services.")
+    return [*found, *release_steps(states), *left_to_do(states, silent)]
 
 
 def vote_steps(states: Sequence[State]) -> list[str]:
@@ -80,10 +110,10 @@ def vote_steps(states: Sequence[State]) -> list[str]:
     ]
 
 
-def left_to_do(states: Sequence[State]) -> list[str]:
+def left_to_do(states: Sequence[State], silent: Sequence[Board] = ()) -> list[str]:
     """Return a sentence for each board that is no voter, and for each that should be none."""
-    listed = [state.wanted.id for state in states]
-    unlisted = {one["name"] for one in cluster_of(states)["members"] if one["id"] not in listed}
+    listed = [*(state.wanted.id for state in states), *(board.id for board in silent)]
+    unlisted = {one["name"] for one in members.of_leader(states) if one["id"] not in listed}
     return [
         f"{one.wanted.name} has no vote, so do not count on it when another board fails. To give "
         "it one: make boards YES=1"
@@ -98,11 +128,6 @@ def left_to_do(states: Sequence[State]) -> list[str]:
 
 def names(states: Iterable[State]) -> str:
     return ", ".join(state.wanted.name for state in states)
-
-
-def _member_ids(states: Sequence[State]) -> set[int]:
-    configured = [one for state in current(states) if state.has_data for one in state.members]
-    return {member["id"] for member in cluster_of(states)["members"] or configured}
 
 
 def _release_step(old: str, new: str, boards: str) -> str:
@@ -120,6 +145,15 @@ def _version(release: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", release.partition("-")[0])[:3]]
 
 
-def _changed_settings(state: State) -> list[str]:
+def _change_steps(settings: list[str], granted: list[str], removed: list[str]) -> list[str]:
+    by_verb = {"Change": settings, "Install": granted, "Remove": removed}
+    return [f"{verb} {', '.join(things)}." for verb, things in by_verb.items() if things]
+
+
+def _changed_settings(states: Sequence[State]) -> list[str]:
+    return sorted({name for state in current(states) for name in _changed_on(state)})
+
+
+def _changed_on(state: State) -> list[str]:
     old, new = state.stored_settings(state.wanted.id), state.wanted.settings
     return [] if old is None else [name for name in {*old, *new} if old.get(name) != new.get(name)]

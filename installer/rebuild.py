@@ -35,7 +35,7 @@ def hosts(states: Sequence[State]) -> dict[str, Table]:
     _check_equal(installed, "copies of the inventory", lambda one: one.record)
     found = {}
     for member in installed[0].members:
-        own = next((one for one in [*installed, *states] if one.is_member(member)), None)
+        own = next((one for one in [*installed, *states] if one.matches(member)), None)
         name, found_variables = host(member, own, installed[0])
         found[name] = found_variables
     return found
@@ -48,7 +48,7 @@ def unknown_members(states: Sequence[State]) -> list[str]:
         member["name"]
         for member in first.members
         if first.stored_settings(member["id"]) is None
-        and not any(state.is_member(member) for state in states)
+        and not any(state.matches(member) for state in states)
     ]
 
 

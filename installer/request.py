@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import yaml  # type: ignore[import-untyped]
-
 from installer import inventory, paths, role
 from raftpi.errors import UsageError
 
@@ -53,8 +51,7 @@ def parse(words: Sequence[str]) -> Request:
     given = dict(word.split("=", 1) for word in words if re.match(r"\w+=", word))
     names = [word for word in words if not re.match(r"\w+=", word)]
     variables = {name: value for name, value in given.items() if name.startswith("raftpi_")}
-    defaults = yaml.safe_load((paths.ROLE / "defaults/main.yml").read_bytes())
-    if mistakes := role.unknown_variables(variables, defaults):
+    if mistakes := role.unknown_variables(variables, role.DEFAULTS):
         raise UsageError("\n".join(mistakes))
     if variables.get("raftpi_board") == "":
         raise UsageError("raftpi_board is empty. Write the name of a board after the =.")
@@ -88,7 +85,7 @@ def parse(words: Sequence[str]) -> Request:
 
 def _check_playbook(playbook: str, names: set[str]) -> None:
     known = sorted(path.stem for path in paths.PLAYBOOKS.glob("*.yml"))
-    known = [name for name in known if not name.startswith(("inventory", "describe"))]
+    known = [name for name in known if not name.startswith(("inventory", "describe", "partial"))]
     if playbook not in known:
         raise UsageError(f"There is no playbook {playbook}, only: {', '.join(known)}")
     # Otherwise `make boards-stop BOARD=pi3` would stop all boards.

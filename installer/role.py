@@ -3,6 +3,8 @@
 import runpy
 from typing import Any
 
+import yaml  # type: ignore[import-untyped]
+
 from installer import paths
 
 
@@ -10,11 +12,15 @@ def _load(name: str) -> dict[str, Any]:
     return runpy.run_path(str(paths.ROLE / f"filter_plugins/raftpi_{name}.py"))
 
 
-_cluster, _record = _load("cluster"), _load("record")
+_cluster, _record, _variables = _load("cluster"), _load("record"), _load("variables")
+DEFAULTS = yaml.safe_load((paths.ROLE / "defaults/main.yml").read_bytes())
+VARIABLES = {*DEFAULTS, *_variables["OF_HOSTS"]}
+MESSAGE_SETTINGS = _record["MESSAGE_SETTINGS"]
 cluster = _cluster["cluster"]
 without_vote = _cluster["without_vote"]
 identity = _record["identity"]
 installed_clients = _record["installed_clients"]
 read_record = _record["read_record"]
 is_empty = _load("health")["is_empty"]
-unknown_variables = _load("variables")["unknown_variables"]
+inventory_files = _variables["inventory_files"]
+unknown_variables = _variables["unknown_variables"]

@@ -90,7 +90,7 @@ class State:
         """The ids of all nodes that it trusts."""
         return {node["id"] for node in (self.survey["trusted"] or {}).get("node", [])}
 
-    def is_member(self, member: Table) -> bool:
+    def matches(self, member: Table) -> bool:
         """Return whether a [[member]] means this board, which may have a new SD card."""
         if self.id:
             return self.id == int(member["id"])
@@ -118,9 +118,3 @@ def cluster_of(states: Sequence[State]) -> Table:
 
 def as_member(state: State) -> Table:
     return {"host": state.board.name, "id": state.wanted.id, "name": state.wanted.name}
-
-
-def current(states: Sequence[State]) -> list[State]:
-    """Return the installed boards, without removed ones, whose files are old."""
-    ids = [member["id"] for member in cluster_of(states)["members"]]
-    return [one for one in states if one.id and (one.id in ids or not ids)]

@@ -11,6 +11,8 @@ import yaml  # type: ignore[import-untyped]
 from raftpi.errors import UsageError
 
 PLAIN = re.compile(r"[A-Za-z/][\w./-]*|\d+(\.\d+){3}([:/]\d+)?", re.ASCII)
+# Ansible prefers this parser too. It accepts more than the other one.
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 YAML_WORDS = {"yes", "no", "on", "off", "true", "false", "null"}
 
 

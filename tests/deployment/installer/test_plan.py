@@ -17,6 +17,7 @@ from tests.deployment.installer.boards import LAPTOP, NOW_S, state, three
 
 INVENTORY = "raftpi:\n  vars:\n    raftpi_clients:\n      - {name: laptop}  # mine\n"
 OTHER = {"name": "laptop-2", "role": "admin", "public": "second"}
+PARTIAL = ["partial", "--limit", "pi1,pi2"]
 RECORD = runpy.run_path(str(paths.ROLE / "filter_plugins/raftpi_record.py"))
 
 
@@ -390,3 +391,53 @@ def test_a_board_knows_its_own_settings_best():
     usual = {"member_ids": [1, 2], "settings": None, "had_access": [], "has_access": []}
     parts = [usual | {"id": n, "old": {"settings": dict.fromkeys("12", n)}} for n in (1, 2)]
     assert RECORD["record"](parts)["settings"] == {"1": 1, "2": 2}
+
+
+def silent(number):
+    return [replace(state(number).board, login_error="No route to host", facts={})]
+
+
+@pytest.mark.parametrize("texts", [{}, {"status": ""}], ids=["running", "stopped"])
+def test_with_a_board_off_only_messages_and_access_are_applied(run, texts):
+    sensor = {"name": "sensor", "role": "limited", "public": "third", "read": ["a/"]}
+    settings = {"raftpi_notify_url": "https://example.org", "raftpi_chaos": True}
+    wanted = {"settings": settings, "clients": [LAPTOP, OTHER, sensor], "release": "0.5.0-a"}
+    states = three(record={"settings": {"1": {}}}, wanted=wanted, texts=texts)[:2]
+    code, played, printed = run([*states, state(4, is_new=True)], "YES=1", off=silent(3))
+    assert (code, played) == (1, PARTIAL)
+    planned, left = printed.split("Left to do")
+    assert "Change raftpi_notify_url.\n    Install the key laptop-2.\n" in planned
+    assert "Upgrade" not in planned
+    for text in ("pi3: All", "pi1: Change raftpi_chaos", "sensor", "Upgrade", "lost for good"):
+        assert text in left
+    assert "not in the inventory" not in left
+
+
+def test_with_a_board_off_the_guards_and_questions_stay(run):
+    states = three(clients=[LAPTOP, OTHER])[:2]
+    assert "is outdated" in run(states, off=silent(3))[2]
+    assert run(states, "FORCE=1", answer="n", off=silent(3))[1] == []
+    assert run(states, "FORCE=1", answer="y", off=silent(3))[1] == PARTIAL
+    removed = [*three()[:2], state(4, texts={"status": ""})]
+    assert "no members of the cluster: pi4." in run(removed, "YES=1", off=silent(3))[2]
+
+
+def test_only_a_silent_member_leads_to_a_partial_run(run, home):
+    refusing = replace(state(2).board, login_error="Permission denied", facts={})
+    (home / "partial.yml").touch()
+    for states, words, off in (
+        (three(is_new=True)[:2], "", silent(3)),
+        (three(), "", silent(4)),
+        (three()[:2], "pi1 pi2 pi3 pi4", silent(3)),
+        (three()[:1], "", [refusing, *silent(3)]),
+        (three(), "PLAYBOOK=partial", []),
+    ):
+        assert run(states, f"{words} YES=1", off=off)[:2] == (1, [])
+
+
+def test_a_slip_stops_nothing_but_the_run_does_not_end_well(run):
+    paths.INVENTORY.write_text(INVENTORY + "    rafpi_web: true\n")
+    code, played, printed = run(three())
+    assert (code, played) == (1, ["site"])
+    assert "line 5: rafpi_web" in printed.partition("Left to do")[2]
+    assert run(three(), "FORCE=1")[0] == 0

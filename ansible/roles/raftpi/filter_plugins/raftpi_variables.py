@@ -103,7 +103,7 @@ def octal_numbers(sources):
     `sources` are the paths of the inventory.
     """
     found = []
-    for path in _files(sources):
+    for path in inventory_files(sources):
         try:
             text = path.read_text(encoding="utf-8")
         except (OSError, ValueError):
@@ -116,7 +116,8 @@ def octal_numbers(sources):
     return found
 
 
-def _files(sources):
+def inventory_files(sources):
+    """Yield the files of the inventory, with those in group_vars and host_vars."""
     for source in map(Path, sources):
         directory = source if source.is_dir() else source.parent
         if source.is_file():

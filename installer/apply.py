@@ -1,0 +1,130 @@
+"""The steps of `make boards`. Each can be repeated, so that an interrupted run can be too."""
+
+from collections.abc import Sequence
+
+from installer import (
+    access,
+    checks,
+    inventory,
+    login,
+    members,
+    new_hosts,
+    new_inventory,
+    next_steps,
+    paths,
+    plan,
+    yaml_text,
+)
+from installer.board import Board
+from installer.session import Session
+from installer.state import State, Table
+
+IF_LOST = """\
+If a board is lost for good, write its SD card again. Or run this, and delete it in the inventory:
+    make boards-remove raftpi_board=NAME"""
+
+
+def apply(session: Session) -> bool:
+    """Make the boards as the owner wants them. Return whether the plan is complete."""
+    try:
+        is_complete = _apply(session)
+    except BaseException:
+        # The next run finds the new key in the inventory, and so gives no advice.
+        if session.advice:
+            print(f"\n{session.advice}")
+        raise
+    return is_complete and (not session.slips or session.request.is_forced)
+
+
+def _apply(session: Session) -> bool:
+    request, had_inventory = session.request, inventory.exists()
+    if not had_inventory:
+        new_inventory.create(session)
+    boards = session.log_in([paths.INVENTORY])
+    new = inventory.probe_hosts(new_hosts.unlisted(request.targets, boards))
+    if had_inventory and request.targets:
+        # A board that is off gets its own advice below.
+        new_hosts.check_all_named(request.targets, [b for b in boards if new or not b.is_silent])
+    if new:
+        boards = session.log_in([paths.INVENTORY, session.temporary_inventory(new)])
+    boards = login.wait_until_ready(session.ansible, boards, IF_LOST, allows_silent=not new)
+    silent = [one for one in boards if one.is_silent]
+    reached = [one for one in boards if not one.is_silent]
+    described = session.describe_and_check(reached, offers_access=had_inventory)
+    states, lines = _with_new_hosts(described, new)
+    session.ansible.inventories = [paths.INVENTORY]
+    plan.check_majority(states)
+    votes = plan.without_vote(states) if request.can_agree and not silent else {}
+    session.check_boards(boards, described, joining=[one.board for one in votes.get("add", [])])
+    if silent:
+        _apply_partly(session, states, silent)
+        return False
+
+    text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
+    _agree_on_plan(session, states, lines)
+    if text:
+        inventory.write(text)
+    states = _play(session, states, [*votes] or ["site"])
+    _report(session, states, plan.left_to_do(states))
+    return not (votes and plan.without_vote(states))
+
+
+def _apply_partly(session: Session, states: list[State], silent: Sequence[Board]) -> None:
+    """Give the members that answer the changes that do not need the `silent` boards."""
+    problems = [*checks.login_problems(silent), IF_LOST]
+    hosts = [one.board.name for one in states if one.id in members.certain_ids(states)]
+    if not hosts or members.possible_ids(states).isdisjoint(one.id for one in silent):
+        raise login.refusal(problems)
+    print(f"No answer from {', '.join(one.name for one in silent)}.")
+    steps = yaml_text.indented(plan.partial_steps(states), 4)
+    print("\n".join([f"Plan, only for {', '.join(hosts)}:", *steps]))
+    _, removed = access.changes(states)
+    if removed and session.request.can_agree:
+        session.request.confirm("Go on?")
+    states = _play(session, states, ["partial"], ["--limit", ",".join(hosts)])
+    _report(session, states, plan.left_after_partial(states, silent))
+    print("", *problems, "When all boards answer, run `make boards` again.", sep="\n")
+
+
+def _play(
+    session: Session, states: list[State], playbooks: Sequence[str], options: Sequence[str] = ()
+) -> list[State]:
+    """Run the playbooks, and return the states after them."""
+    print(f"This can take some minutes. Ansible's output goes to {paths.LOG}.")
+    changes = [session.ansible.play(playbook, options) for playbook in playbooks]
+    if any(changes):
+        states = session.ansible.describe([one.board for one in states])
+    access.remember_result(states)
+    return states
+
+
+def _report(session: Session, states: Sequence[State], left: Sequence[str]) -> None:
+    def verdict_of(board: Board) -> str:
+        return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
+
+    print(f"\n{next_steps.report(states, session.advice, [*left, *session.slips], verdict_of)}")
+
+
+def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequence[str]) -> None:
+    request = session.request
+    votes = plan.vote_steps(states) if request.can_agree or new_lines else []
+    steps = ["Add to the inventory:", *yaml_text.indented(new_lines)] if new_lines else []
+    steps += [*plan.steps(states), *votes]
+    steps = steps or ["Check all files and services, and change only what differs."]
+    print("\n".join(["Plan:", *yaml_text.indented(steps, 4)]))
+    _, removed = access.changes(states)
+    if new_lines or votes or (removed and request.can_agree):
+        request.confirm("Go on?")
+    elif plan.is_downgrade(states):
+        session.confirm_downgrade()
+
+
+def _with_new_hosts(states: Sequence[State], new: Table) -> tuple[list[State], list[str]]:
+    """Give the `new` hosts a name and an id. Return all states, and the lines for the inventory."""
+    found, lines = [one for one in states if one.board.name not in new], []
+    for state in (one for one in states if one.board.name in new):
+        names_user = "ansible_user" in new[state.board.name]
+        named, variables = new_hosts.entry(state, found, names_user=names_user)
+        found.append(named)
+        lines += inventory.host_lines(named.wanted.name, variables)
+    return found, lines

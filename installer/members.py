@@ -1,0 +1,38 @@
+"""Who is a member. The leader knows it; without one, the files of the boards may disagree."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from installer.state import State, Table, cluster_of
+
+
+def of_leader(states: Sequence[State]) -> list[Table]:
+    """Return the members that the leader lists, or [] if there is no leader."""
+    return list(cluster_of(states)["members"])
+
+
+def in_files(states: Sequence[State]) -> list[Table]:
+    """Return the [[member]] tables of all these boards. A member occurs once for each board."""
+    return [member for state in states if state.id for member in state.members]
+
+
+def certain_ids(states: Sequence[State]) -> set[int]:
+    """Return the ids that the leader lists, or without one, that most boards list."""
+    counts = Counter(member["id"] for member in in_files(states))
+    board_count = sum(1 for state in states if state.id)
+    return ids(of_leader(states)) or {one for one in counts if 2 * counts[one] > board_count}
+
+
+def possible_ids(states: Sequence[State]) -> set[int]:
+    """Return the ids that the leader lists, or without one, that any board with data lists."""
+    return ids(of_leader(states) or in_files([state for state in states if state.has_data]))
+
+
+def current(states: Sequence[State]) -> list[State]:
+    """Return the installed boards, without removed ones, whose files are old."""
+    known = ids(of_leader(states))
+    return [one for one in states if one.id and (one.id in known or not known)]
+
+
+def ids(members: Sequence[Table]) -> set[int]:
+    return {member["id"] for member in members}

@@ -1,0 +1,72 @@
+"""Whole runs of `make boards`, with a cluster that takes the clients of the inventory."""
+
+from contextlib import ExitStack
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from installer import credentials, paths, request
+from installer.apply import apply
+from installer.session import Session
+from tests.deployment.installer.boards import LAPTOP, three
+
+RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
+
+
+class FakeAnsible:
+    def __init__(self, off=""):
+        self.off, self.clients, self.inventories, self.calls = off, [LAPTOP], (), []
+
+    def group(self):
+        return yaml.load(self.inventories[0].read_text(), yaml.BaseLoader)["raftpi"]
+
+    def wanted_clients(self):
+        return self.group().get("vars", {}).get("raftpi_clients", [])
+
+    def probe(self):
+        self.calls.append("probe")
+        boards = [one.board for one in three()][: len(self.group()["hosts"])]
+        silent = {"login_error": "No route to host", "facts": {}}
+        return [replace(one, **silent) if one.name == self.off else one for one in boards]
+
+    def describe(self, boards, with_verdict=False):
+        self.calls.append("verdict" if with_verdict else "describe")
+        texts, wanted = {"trusted.toml": str(self.clients)}, {"clients": self.wanted_clients()}
+        states = three(clients=self.clients, record=RECORD, texts=texts, wanted=wanted)
+        return [one for one in states if one.board in boards]
+
+    def preview(self, _hosts):
+        return []
+
+    def play(self, name, _options):
+        self.calls.append(name)
+        before, self.clients = self.clients, self.wanted_clients()
+        return before != self.clients
+
+    def make_boards(self, words=""):
+        self.inventories, self.calls = (), []
+        with ExitStack() as stack:
+            return apply(Session(request.parse(words.split()), self, stack))
+
+
+@pytest.mark.parametrize(("off", "playbook"), [("", "site"), ("pi3", "partial")])
+def test_a_new_computer_gets_the_inventory_and_access(monkeypatch, off, playbook):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (not off, ""))
+    ansible = FakeAnsible(off)
+    assert ansible.make_boards("pi1.local pi2.local YES=1") == (not off)
+    assert playbook in ansible.calls
+    assert ansible.group()["hosts"]["pi3"] == {"ansible_host": "pi3.local", "raftpi_id": "3"}
+    assert "raftpi_chaos: true" in paths.INVENTORY.read_text()
+    assert not paths.DRAFT.exists()
+    assert ansible.clients == [LAPTOP, credentials.new_client("laptop-2")]
+    assert credentials.public_key() in credentials.key_path().with_name("trusted.toml").read_text()
+
+
+@pytest.mark.parametrize(("is_healthy", "last"), [(True, []), (False, ["verdict"])])
+def test_an_unchanged_run_describes_the_boards_once(monkeypatch, is_healthy, last):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (is_healthy, ""))
+    ansible = FakeAnsible()
+    ansible.make_boards("pi1.local YES=1")
+    assert ansible.make_boards()
+    assert ansible.calls == ["probe", "describe", "site", *last]
