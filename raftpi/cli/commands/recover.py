@@ -244,6 +244,8 @@ def _document(survey: Survey, statuses: Sequence[NodeStatus]) -> dict[str, objec
                 "last_term": held.last_term,
                 "longest_ttl_ms": held.longest_ttl_ms if held.level > FIRST_LEVEL else 0,
                 "voters": list(voters_of(held).values()),
+                "replica_id": f"{held.identity.replica_id:016x}",
+                "voter_sets": _voter_sets(held),
                 "damage": held.damage or None,
                 "failed_entry": asdict(held.failed) if held.failed is not None else None,
             }
@@ -256,3 +258,11 @@ def _document(survey: Survey, statuses: Sequence[NodeStatus]) -> dict[str, objec
             for status in statuses
         ],
     }
+
+
+def _voter_sets(held: HeldState) -> list[dict[str, str]]:
+    """Return the names by replica id, for each set of voters that must have a majority."""
+    if held.configuration is None:
+        return []
+    names = {one.replica_id: one.name for one in held.configuration.members}
+    return [{f"{one:016x}": names[one] for one in ids} for ids in held.configuration.electorates()]
