@@ -284,6 +284,8 @@ class NodeStatus:
       cut. It is 0 again after a clean stop, or when the daemon has run for an hour
     - `unreached`: the names of the members to which it has had no connection for 30 s
     - `problems`: what the daemon and the regular check have found on this board, at most 16
+    - `change_numbers`: for each member by name, the number of the last change of its settings for
+      messages that this board knows. Only the playbooks count them
     - `committed_voter`: whether it is a voter in the committed configuration and in the latest one
     - `in_doubt`: whether it may lack data that it had confirmed, and so does not vote
     - `reaches_leader`: false if its own connection to the leader that it hears is not open, or the
@@ -374,6 +376,7 @@ class NodeStatus:
     crash_count: int = 0
     unreached: tuple[str, ...] = ()
     problems: tuple[ProblemStatus, ...] = ()
+    change_numbers: dict[str, int] = field(default_factory=dict)
 
 
 @frozen_dataclass(kw_only=True)
@@ -414,6 +417,7 @@ def unpack_status(data: bytes) -> NodeStatus:
         values["report"] = ReportStatus(**report)
         values["unreached"] = tuple(map(str, values.get("unreached", ())))
         values["problems"] = tuple(map(_problem, values.get("problems", ())))
+        _numbers(dict(values.get("change_numbers", {})).values())
         return NodeStatus(**values)
     except (ValueError, TypeError, KeyError, msgpack.UnpackException) as error:
         raise ProtocolError(f"not a status: {error}") from error

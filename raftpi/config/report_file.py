@@ -38,6 +38,15 @@ def settings_path(config_path: str) -> Path:
     return Path(config_path).parent / "notify.toml"
 
 
+def read_change_numbers(config_path: str) -> dict[str, int]:
+    """Return `NodeStatus.change_numbers`. The hashes in that file must not be published."""
+    try:
+        found = json.loads(settings_path(config_path).with_name("changes.json").read_bytes())
+        return {shortened(name): _number(one["number"]) for name, one in found.items()}
+    except (OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return {}
+
+
 def is_report_expected(config: Config, config_path: str) -> bool:
     """Return whether the owner relies on regular checks: there is a timer or a destination."""
     # A timer that has run since the boot counts even if it is disabled now.

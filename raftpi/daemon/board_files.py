@@ -14,6 +14,7 @@ from raftpi.config.report_file import (
     Report,
     bounded,
     is_report_expected,
+    read_change_numbers,
     read_report,
     report_path,
     shortened,
@@ -43,6 +44,7 @@ class BoardFiles:
         self._config_changes = FileChanges(Path(config_path), *key_files)
         self._start_problems: list[ProblemStatus] = []
         self.problems: tuple[ProblemStatus, ...] = ()
+        self.change_numbers: dict[str, int] = {}
         self.data_bytes = 0
         self.crashes = CrashCount(config.node.data, clock.now_us())
         self._is_clean_stop = False
@@ -106,6 +108,7 @@ class BoardFiles:
         """Read what has changed, and record new damage."""
         self._update_damage()
         self._read_report()
+        self.change_numbers = read_change_numbers(self._config_path)
         self._read_config()
         self._read_certificate()
         report, written_us = self._report

@@ -91,6 +91,7 @@ def assess(
         *crashes(statuses),
         *elections(statuses),
         *_backups(statuses),
+        *_missed_changes(statuses),
         *(Problem("timing", text, remedy) for text, remedy in timing_problems(statuses)),
         *(Problem(one.kind, one.text, one.remedy) for one in access_problems(statuses)),
     ]
@@ -189,6 +190,15 @@ def _risk(leader: NodeStatus) -> str:
     if leader.spare_count:
         return f"{leader.spare_count} more may fail before writes stop"
     return "writes stop if one more board fails"
+
+
+def _missed_changes(statuses: list[NodeStatus]) -> Iterator[Problem]:
+    for status in statuses:
+        name = status.name
+        newest = max(one.change_numbers.get(name, 0) for one in statuses)
+        if status.change_numbers.get(name, newest) < newest:
+            reason = f"{name} has missed a change of its settings for messages"
+            yield Problem(f"missed_change:{name}", reason, "run `make boards`")
 
 
 def _backups(statuses: list[NodeStatus]) -> Iterator[Problem]:

@@ -89,7 +89,8 @@ class Check:
         present = [one for one in problems if one.kind != RECURRING]
         open_ids = recurrence.step(present, now_s()[0])
         recurring = recurrence.problems(name)
-        self._own_problems = [*installation_problems(self._config), *recurring]
+        damage = self._state.release.problems(name, now_s()[0])
+        self._own_problems = [*installation_problems(self._config), *damage, *recurring]
         # A board that has restarted learns from the others that what it has told is not over.
         forgotten = set(self._state.schedule.last.problems) - open_ids
         recurring += [one for one in problems if one.kind == RECURRING and one.subject in forgotten]

@@ -17,6 +17,7 @@ from raftpi.config.report_file import SERVICE_RUNTIME, report_path
 from raftpi.notify.comparisons import Comparisons, Finding
 from raftpi.notify.outbox import Missed, Outbox, Retry
 from raftpi.notify.recurrence import History, Recurrence
+from raftpi.notify.release_files import ReleaseFiles
 from raftpi.notify.schedule import Message, Schedule
 from raftpi.system.durable_file import replace_file
 
@@ -32,6 +33,7 @@ class State:
     outbox: Outbox = field(default_factory=Outbox)
     retry: Retry = field(default_factory=Retry)
     recurrence: Recurrence = field(default_factory=Recurrence)
+    release: ReleaseFiles = field(default_factory=ReleaseFiles)
 
 
 def state_paths(config: Config) -> tuple[Path, Path]:
@@ -61,6 +63,7 @@ def _state(found: dict[str, Any]) -> State:
         comparisons=Comparisons(**with_last(found["comparisons"], Finding)),
         outbox=Outbox(**with_last(found.get("outbox", {"last": {}}), Missed)),
         retry=Retry(**found.get("retry", {})),
+        release=ReleaseFiles(**found.get("release", {})),
         recurrence=Recurrence({key: History(**one) for key, one in histories.items()}),
     )
 

@@ -62,9 +62,11 @@ def test_crashes_and_problems_are_in_the_status_and_a_stop_is_no_crash(daemon, m
     starts = daemon.config.node.data / "start-count"
     starts.parent.mkdir(exist_ok=True)
     starts.write_text("5")
+    daemon.config_path.with_name("changes.json").write_text('{"pi1": {"number": 2, "hash": "a"}}')
 
     def steps():
         assert daemon.status().crash_count == 5
+        assert daemon.status().change_numbers == {"pi1": 2}
         daemon.config_path.write_text("[")
         yield lambda: [one.id for one in daemon.status().problems] == ["config_invalid:pi1"]
 

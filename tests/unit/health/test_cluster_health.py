@@ -194,3 +194,8 @@ def test_a_board_that_is_off_or_has_just_started_is_no_missing_link():
 def test_a_comparison_that_waits_for_a_board_says_so():
     found = survey({"report": OLD, "uptime_us": DAY_US})[:2]
     assert assess(found).problems[-1].remedy == "it waits until pi3 can take part again"
+
+
+def test_a_board_has_missed_only_a_change_of_its_own_settings():
+    old, new = ({"change_numbers": {"pi1": n, "pi2": 1, "pi3": n}} for n in (1, 2))
+    assert (ids(new, old, old), ids(new, old, {})) == (["missed_change:pi3"], [])
