@@ -1,5 +1,5 @@
 ---
-# Only for `make boards`: writes what the boards have and what the inventory wants to the file `report`.
+# Only for `make boards`: reports what the boards have, and what the inventory wants.
 # It is beside site.yml, so that relative paths in the inventory mean the same.
 - name: Compare the boards with the inventory
   hosts: raftpi

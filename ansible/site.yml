@@ -37,6 +37,7 @@
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: rolling_update
+      when: raftpi_changes | default([]) != []
 
 - name: Drop what is no longer needed, and print the result
   hosts: raftpi

@@ -7,8 +7,8 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
@@ -19,6 +19,7 @@ from installer.state import State, from_description
 from raftpi.errors import UsageError
 
 QUIET = {"RAFTPI_ONLY_FAILURES": "1"}
+SILENCE_LIMIT_S = 30
 # The user's own, then one that Linux has, then one that macOS has.
 LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
 
@@ -50,34 +51,48 @@ class Ansible:
             self._run_with_log(words, QUIET | {"RAFTPI_DIFFS": diffs.name})
             return [json.loads(line) for line in diffs]
 
-    def play(self, name: str, options: Sequence[str] = (), *, shows_all: bool = False) -> None:
-        """Run a playbook of ansible/. Show its progress, or with `shows_all` its own output."""
+    def play(self, name: str, options: Sequence[str] = (), *, shows_all: bool = False) -> bool:
+        """Run a playbook of ansible/. Show its progress, or with `shows_all` its own output.
+
+        Returns False if it has certainly changed no board.
+        """
         words = [f"{name}.yml", *_extra(raftpi_strict=True), *options]
         if not shows_all:
-            self._run_with_log(words, {})
-        elif self._run_in_terminal(words):
+            return bool(self._run_with_log(words, {}).get("recap", {}).get("changed", True))
+        if self._run_in_terminal(words):
             raise UsageError("The playbook has failed, see above.")
+        return True
 
-    def _report(self, playbook: str, *options: str) -> Any:
-        with tempfile.TemporaryDirectory() as directory:
-            report = Path(directory, "report.json")
-            words = [playbook, *options, *_extra(report=str(report))]
-            self._run_with_log(words, QUIET)
-            if not report.exists():
-                raise UsageError(f"Ansible has found no boards in {paths.INVENTORY}.")
-            return json.loads(report.read_bytes())
+    def _report(self, *words: str) -> Any:
+        results = self._run_with_log([*words], QUIET)
+        if "report" not in results:
+            raise UsageError(f"Ansible has found no boards in {paths.INVENTORY}.")
+        return results["report"]
 
-    def _run_with_log(self, words: list[str], environment: Mapping[str, str]) -> None:
+    def _run_with_log(self, words: list[str], environment: Mapping[str, str]) -> dict[str, Any]:
+        """Return the `report` and the `recap` of the callback, as far as there are any."""
         plugins = {"ANSIBLE_CALLBACK_PLUGINS": str(paths.INSTALLER / "callback_plugins")}
         # On standard input, the password is in no file, and no other process sees it.
         asks = ["--become-password-file", "-"] if self.sudo_password else []
         paths.LOG.touch(0o600)
-        with paths.LOG.open("a") as log:
-            if self._run([*asks, *words], {**plugins, **environment}, log):
-                raise UsageError(
-                    f"Ansible has failed, for the reason above. Its output is in {paths.LOG}.\n"
-                    "When that is solved, run the same command again."
-                )
+        with paths.LOG.open("a") as log, tempfile.TemporaryDirectory() as directory:
+            plugins["RAFTPI_RESULTS"] = directory
+            with _naming_the_task(Path(directory, "task")):
+                code = self._run([*asks, *words], {**plugins, **environment}, log)
+            files = [Path(directory, name) for name in ("report", "recap")]
+            results = {one.name: json.loads(one.read_bytes()) for one in files if one.exists()}
+        recap = results.get("recap", {})
+        if code and recap.get("unreachable") and not recap["failed"]:
+            raise UsageError(
+                f"Not finished on {', '.join(recap['unreachable'])}, which cannot be reached.\n"
+                "When that is solved, run the same command again."
+            )
+        if code:
+            raise UsageError(
+                f"Ansible has failed, for the reason above. Its output is in {paths.LOG}.\n"
+                "When that is solved, run the same command again."
+            )
+        return results
 
     def _run_in_terminal(self, words: list[str]) -> int:
         if not self.sudo_password:
@@ -109,6 +124,24 @@ class Ansible:
                 process.wait()
                 raise
         return process.returncode
+
+
+@contextmanager
+def _naming_the_task(path: Path) -> Iterator[None]:
+    """Print regularly the name in this file, so that no step waits in silence."""
+
+    def repeat() -> None:
+        while not has_ended.wait(SILENCE_LIMIT_S):
+            task = path.read_text() if path.exists() else ""
+            print(f"    Now: {task or 'Start Ansible'}", flush=True)
+
+    has_ended, thread = threading.Event(), threading.Thread(target=repeat, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        has_ended.set()
+        thread.join()
 
 
 def _extra(**variables: object) -> list[str]:

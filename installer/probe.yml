@@ -1,5 +1,5 @@
 ---
-# Writes what it finds on all boards to the file `report`, for board.py. It changes no board.
+# Reports what it finds on all boards, for board.py. It changes no board.
 - name: Look at all boards
   hosts: raftpi
   gather_facts: false

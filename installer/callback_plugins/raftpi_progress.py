@@ -1,7 +1,8 @@
 """An Ansible callback that prints steps, messages and failures on standard error.
 
 The usual output goes to a file meanwhile. With RAFTPI_ONLY_FAILURES, it prints nothing else. With
-RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON.
+RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON. In the directory
+RAFTPI_RESULTS it leaves the files `task` (the current one), `report` and `recap`.
 """
 
 import json
@@ -36,7 +37,19 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_playbook_on_play_start(self, play: Any) -> None:
         self._play = play
 
+    def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
+        _leave("task", task.name.partition(" (FAILED")[0])
+
+    def v2_playbook_on_handler_task_start(self, task: Any) -> None:
+        _leave("task", task.name)
+
+    def v2_playbook_on_stats(self, stats: Any) -> None:
+        recap = {"changed": stats.changed, "failed": stats.failures, "unreachable": stats.dark}
+        _leave("recap", json.dumps({k: [h for h in v if v[h]] for k, v in recap.items()}))
+
     def v2_runner_on_ok(self, result: Any) -> None:
+        if report := result.result.get("ansible_facts", {}).get("installer_report"):
+            _leave("report", report)
         # Not at the start of the play, because all its tasks may be skipped.
         self._progress(f"- {self._play.name}")
         done = [text for name, text in LONG_TASKS.items() if result.task.name.startswith(name)]
@@ -76,6 +89,11 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if text and text not in self._printed:
             self._printed.add(text)
             print(text, file=sys.stderr, flush=True)
+
+
+def _leave(name: str, text: str) -> None:
+    if directory := os.environ.get("RAFTPI_RESULTS"):
+        Path(directory, name).write_text(text)
 
 
 def _indented(message: object) -> str:

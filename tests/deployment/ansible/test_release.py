@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from raftpi.coordination import FEATURE_LEVEL
+from raftpi.notify import release_files
 from tests.deployment.ansible.paths import ROLE, ROOT, load
 
 release = load("filter_plugins/raftpi_release.py")
@@ -47,11 +48,14 @@ def test_one_board_at_a_time_unpacks_a_release() -> None:
     assert [step.get("throttle") for step in steps if "unpack_release.py" in str(step)] == [1]
 
 
-def test_two_builds_of_one_version_are_two_releases(wheel: Path) -> None:
+def test_other_sources_are_another_release_but_another_build_is_not(wheel: Path) -> None:
     first = release.release_name(str(wheel))
     assert first.startswith("1.2-")
-    wheel.write_bytes(wheel.read_bytes() + b"\0")
-    assert release.release_name(str(wheel)) != first
+    for answer in (42, 43):
+        with zipfile.ZipFile(wheel, "w") as archive:
+            archive.writestr(zipfile.ZipInfo("raftpi/raft/__init__.py"), "")
+            archive.writestr("raftpi/__init__.py", f"ANSWER = {answer}\n")
+        assert (release.release_name(str(wheel)) == first) == (answer == 42)
 
 
 @pytest.mark.parametrize("name", ["other-1.2-py3-none-any.whl", "raftpi-1.2.tar.gz", "raftpi.whl"])
@@ -119,7 +123,9 @@ def test_an_incomplete_release_is_unpacked_again(wheel: Path, tmp_path: Path) ->
 
 def test_an_existing_release_is_only_compiled_for_a_new_python(wheel: Path, tmp_path: Path) -> None:
     target = tmp_path / "1.2-abc"
+    data = wheel.read_bytes()
     unpack(wheel, target)
+    wheel.write_bytes(data)
     before = (target / "raftpi/__init__.py").stat().st_ino
     for code in target.rglob("*.pyc"):
         code.unlink()
@@ -141,3 +147,20 @@ def test_a_release_is_ready_only_if_every_module_is_compiled(wheel: Path, tmp_pa
     assert is_ready(target)
     next(target.glob("raftpi/raft/__pycache__/*.pyc")).unlink()
     assert not is_ready(target)
+
+
+@pytest.mark.parametrize("pattern", ["raftpi/__pycache__/*", "raftpi/__init__.py", "SHA256SUMS"])
+def test_damage_is_found_daily_and_by_the_survey_and_is_repaired(wheel, monkeypatch, pattern):
+    target, data = wheel.with_name("1.2-abc"), wheel.read_bytes()
+    monkeypatch.setattr(release_files, "CHECKSUMS", target / "SHA256SUMS")
+    daily, damaged_files = release_files.ReleaseFiles(), load("files/survey.py").damaged_files
+    unpack(wheel, target)
+    assert daily.problems("pi1", 0) == damaged_files(target) == []
+    (path,) = target.glob(pattern)
+    os.truncate(path, 5)
+    assert (damaged_files(target), daily.problems("pi1", 86_399)) == ([str(path)], [])
+    for uptime_s in (86_400, 86_520):
+        assert [one.id for one in daily.problems("pi1", uptime_s)] == ["release_damaged:pi1"]
+    wheel.write_bytes(data)
+    unpack(wheel, target)
+    assert daily.problems("pi1", 86_640) == damaged_files(target) == []

@@ -59,6 +59,9 @@ class Terminal:
         while not re.search(pattern, self.text):
             assert self._read(end_s), f"it ended without {pattern}:\n{self.text[-6000:]}"
 
+    def is_running(self) -> bool:
+        return self._read(time.monotonic() + 60)
+
     def finish(self, timeout_s: float = 600) -> int:
         """Wait for the end, and return the exit code."""
         end_s = time.monotonic() + timeout_s

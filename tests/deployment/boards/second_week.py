@@ -4,6 +4,7 @@ import re
 import subprocess
 from collections.abc import Sequence
 
+from tests import ROOT
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.household import BOARDS, Household, cable_pulled, wait_for_leader
 from tests.deployment.boards.laptop import Laptop, as_user
@@ -11,6 +12,7 @@ from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 RAFTPI = "~/.local/bin/raftpi"
+COMMIT = "git -c user.name=Anna -c user.email=anna@example.org commit -qm release"
 
 
 def from_page(page: str, containing: str) -> str:
@@ -35,4 +37,16 @@ def assert_pulled_cable_is_survived(laptop: Laptop, boards: Sequence[Board]) -> 
     check = as_user(laptop.computer, "raftpi", "status", "--check")
     wait_until(
         lambda: subprocess.run(check, check=False).returncode == 0, "all is well", 120, poll_s=1
+    )
+
+
+def check_out(laptop: Laptop, commit: str) -> None:
+    """Let the clone have an earlier release, and `git pull` bring today's code."""
+    archive = ["git", "archive", commit]
+    (laptop.home / "old.tar").write_bytes(subprocess.check_output(archive, cwd=ROOT))
+    laptop.run(
+        "today=$(git write-tree); git rm -qrf . ':!ansible/group_vars'\n"
+        f"tar xf ~/old.tar; git add -A; {COMMIT}; git branch old\n"
+        f"git read-tree --reset -u $today; {COMMIT}; git branch -m today\n"
+        "git checkout -q old; git branch -u today"
     )

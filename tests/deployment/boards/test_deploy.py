@@ -6,9 +6,10 @@ import pytest
 
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.clock import now_us
+from tests.deployment.boards.damage import MILD, RELEASE, SETTINGS, assert_all_named, damage
 from tests.deployment.boards.led_history import BLUE, GREEN, WHITE_FLASHING
 from tests.deployment.boards.playbook import PlaybookRun
-from tests.deployment.boards.services import DAEMON, LED_SERVICE, resident_mb
+from tests.deployment.boards.services import DAEMON, LED_SERVICE, main_pid, resident_mb
 from tests.project.wheel.built import files_of, write_wheel
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
@@ -29,7 +30,17 @@ def timed_run(cluster: BoardCluster, what: str, *options: str) -> PlaybookRun:
     return run
 
 
-def test_a_second_run_changes_nothing(cluster: BoardCluster, leader: int) -> None:
+def test_damage_is_repaired_and_a_second_run_changes_nothing(
+    cluster: BoardCluster, leader: int
+) -> None:
+    """The boards go through the power cuts of test_power.py afterwards."""
+    first, second = map(cluster.board, cluster.followers(leader))
+    faults, pid = {first: MILD, second: RELEASE | SETTINGS}, main_pid(first, DAEMON)
+    damage(faults)
+    run = cluster.deployment.run_playbook()
+    assert run.exit_code == 0, run.printed[-6000:]
+    assert_all_named(faults, run.printed)
+    assert main_pid(first, DAEMON) == pid
     timed_run(cluster, "site.yml again, nothing to do")
 
 

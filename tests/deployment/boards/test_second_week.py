@@ -3,27 +3,25 @@
 import json
 import re
 import shutil
-import subprocess
 
 import pytest
 
 import raftpi
-from tests import ROOT
 from tests.deployment.boards.household import BOARDS, FOURTH, MAKE_BOARDS, new_household
 from tests.deployment.boards.laptop import PASSPHRASE, PASSWORD, QUESTION, USER
 from tests.deployment.boards.outage import writing
 from tests.deployment.boards.second_week import (
+    COMMIT,
     RAFTPI,
     assert_pulled_cable_is_survived,
+    check_out,
     from_page,
     replace_card,
 )
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
-OLD_VERSION, OLD_COMMIT = "0.3.0", "9fcdb11e"
 FOUR = (*BOARDS, FOURTH)
-COMMIT = "git -c user.name=Anna -c user.email=anna@example.org commit -qm release"
 # Another home directory and a fresh clone. ssh takes its files from the account's home.
 SECOND_LAPTOP = (
     "first=$PWD; export HOME=~/second; mkdir -p ~; cd; ln -sfn ../.ssh .ssh\n"
@@ -48,21 +46,10 @@ def versions(laptop):
     return {node["version"] for node in nodes}
 
 
-def check_out_the_old_release(laptop):
-    """Let the clone have the last release, and `git pull` bring today's code."""
-    archive = ["git", "archive", OLD_COMMIT]
-    (laptop.home / "old.tar").write_bytes(subprocess.check_output(archive, cwd=ROOT))
-    laptop.run(
-        "today=$(git write-tree); git rm -qrf . ':!ansible/group_vars'\n"
-        f"tar xf ~/old.tar; git add -A; {COMMIT}; git branch old\n"
-        f"git read-tree --reset -u $today; {COMMIT}; git branch -m today\n"
-        "git checkout -q old; git branch -u today"
-    )
-
-
-def test_a_cluster_of_the_last_release_is_upgraded_and_taken_back(household, table):
+@pytest.mark.parametrize(("old", "commit"), [("0.3.0", "9fcdb11e"), ("0.4.0", "e4dc36eb")])
+def test_a_cluster_of_an_earlier_release_is_upgraded_and_taken_back(household, table, old, commit):
     laptop, inventory = household.laptop, household.laptop.clone / "ansible/inventory.yml"
-    check_out_the_old_release(laptop)
+    check_out(laptop, commit)
     laptop.run(MAKE_BOARDS)
     fetch = SECOND_LAPTOP + "git checkout -q today\n" + from_page("OPERATIONS.md", "BOARDS='pi1")
     with writing(table):
@@ -75,7 +62,7 @@ def test_a_cluster_of_the_last_release_is_upgraded_and_taken_back(household, tab
         assert "{name: laptop, role: admin" in laptop.answer(fetch, "n")
 
         printed = laptop.run(from_page("UPGRADE.md", "git pull"))
-        assert f"from {OLD_VERSION} to {raftpi.__version__}" in printed
+        assert f"from {old} to {raftpi.__version__}" in printed
         assert versions(laptop) == {raftpi.__version__}
         assert_is_complete(laptop, BOARDS)
         inventory.write_bytes(
@@ -84,11 +71,11 @@ def test_a_cluster_of_the_last_release_is_upgraded_and_taken_back(household, tab
         laptop.run("make boards")
         laptop.assert_no_board_changed()
 
-        go_back = from_page("UPGRADE.md", "make boards raftpi_wheel")
+        go_back = from_page("UPGRADE.md", "make boards raftpi_wheel").replace("0.4.0", old)
         assert "DOWNGRADE" in laptop.answer(go_back, "n")
         assert versions(laptop) == {raftpi.__version__}
         laptop.answer(go_back, "y")
-        assert versions(laptop) == {OLD_VERSION}
+        assert versions(laptop) == {old}
         assert_pulled_cable_is_survived(laptop, BOARDS)
 
 

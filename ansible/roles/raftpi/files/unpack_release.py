@@ -2,17 +2,22 @@
 
     unpack_release.py WHEEL RELEASE
 
-RELEASE appears only when it is complete, even after a power cut. If the release exists, it is only
-compiled, for example for a new version of Python.
+RELEASE appears only when it is complete, even after a power cut. If the release exists, the files
+that differ are replaced: damaged ones, or those for a new version of Python. The file SHA256SUMS
+lists all others, as sha256sum(1) does.
 """
 
 import compileall
+import hashlib
 import os
 import py_compile
 import shutil
 import sys
 import zipfile
+from contextlib import suppress
 from pathlib import Path
+
+CHECKSUMS = "SHA256SUMS"
 
 
 def unpack(wheel, release):
@@ -22,9 +27,26 @@ def unpack(wheel, release):
     with zipfile.ZipFile(wheel) as archive:
         archive.extractall(partial)
     compile_for_this_python(partial, release)
+    names = sorted(path.relative_to(partial) for path in partial.rglob("*") if path.is_file())
+    lines = [f"{hashlib.sha256((partial / n).read_bytes()).hexdigest()}  {n}\n" for n in names]
+    (partial / CHECKSUMS).write_text("".join(lines))
     os.sync()
-    partial.rename(release)
+    if release.is_dir():
+        for name in [*names, CHECKSUMS]:
+            replace_if_different(partial / name, release / name)
+        shutil.rmtree(partial)
+    else:
+        partial.rename(release)
     os.sync()
+
+
+def replace_if_different(new, old):
+    """Replace one file in one step, because running services may import it at any time."""
+    with suppress(OSError):
+        if (old.read_bytes(), old.stat().st_mode) == (new.read_bytes(), new.stat().st_mode):
+            return
+    old.parent.mkdir(parents=True, exist_ok=True)
+    new.replace(old)
 
 
 def compile_for_this_python(directory, release):
@@ -44,13 +66,9 @@ def compile_for_this_python(directory, release):
 
 
 def main(wheel, release):
-    """Create the release, or compile it again."""
+    """Create the release, or repair it."""
     os.umask(0o022)
-    if release.is_dir():
-        compile_for_this_python(release, release)
-        os.sync()
-    else:
-        unpack(wheel, release)
+    unpack(wheel, release)
     wheel.unlink(missing_ok=True)
 
 

@@ -86,6 +86,22 @@ def needs_peer_restart(member, hosts, hostvars):
     )
 
 
+def joining_ports(members, hostvars, member_ids):
+    """Return the argument of closed_ports.py: those of `members` that are new, or no members."""
+    return [
+        {
+            "host": member["host"],
+            "address": member["address"],
+            "ssh_port": int(hostvars[member["host"]].get("ansible_port") or 22),
+            "ports": [int(member[purpose].rpartition(":")[2]) for purpose in PORTS],
+            "listens": is_new,
+        }
+        for member in members
+        if (is_new := hostvars[member["host"]]["raftpi_is_new"])
+        or (member_ids and member["id"] not in member_ids)
+    ]
+
+
 def _old_endpoints(number, variables):
     """Return the endpoints at which a board listens until its restart, or {}."""
     if not variables.get("raftpi_awaits_restart"):
@@ -182,6 +198,7 @@ class FilterModule:
             "raftpi_member_tables": member_tables,
             "raftpi_unlisted_members": unlisted_members,
             "raftpi_ids_with_new_address": ids_with_new_address,
+            "raftpi_joining_ports": joining_ports,
             "raftpi_has_new_identity": has_new_identity,
             "raftpi_needs_peer_restart": needs_peer_restart,
         }

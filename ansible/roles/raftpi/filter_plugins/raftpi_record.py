@@ -5,6 +5,7 @@ hashes of tokens that once had access. Present ones are in the files that grant 
 """
 
 import base64
+import hashlib
 import json
 
 # Only what describes a board: nothing about the login, no path or command of this computer, and
@@ -20,6 +21,7 @@ SETTINGS = tuple(
     )
     for name in names.split()
 )
+MESSAGE_SETTINGS = ("raftpi_notify_url", "raftpi_notify_command", "raftpi_heartbeat_url")
 
 
 def setting_names(variables):
@@ -76,8 +78,38 @@ def record(boards):
         }
     ids = {str(number) for board in boards for number in board["member_ids"]}
     settings = {number: one for number, one in settings.items() if number in ids}
-    settings |= {str(one["id"]): one["settings"] for one in boards if one["settings"] is not None}
+    for board in boards:
+        number, given = str(board["id"]), board["settings"]
+        if board.get("applies_only_messages"):
+            given = _with_messages(settings[number], given) if number in settings else None
+        if given is not None:
+            settings[number] = given
     return {"settings": dict(sorted(settings.items())), "removed": sorted(had_access - has_access)}
+
+
+def _with_messages(old, new):
+    source = {name: new if name in MESSAGE_SETTINGS else old for name in SETTINGS}
+    return {name: source[name][name] for name in SETTINGS if name in source[name]}
+
+
+def change_numbers(members, hostvars, surveys):
+    """Return /etc/raftpi/changes.json: how often each member's settings for messages have changed.
+
+    The boards in a run also count for those that are off. Daemons publish only the numbers.
+    """
+    result = {}
+    for member in members:
+        variables, name = hostvars[member["host"]], member["name"]
+        wanted = json.dumps([str(variables.get(one) or "") for one in MESSAGE_SETTINGS])
+        digest = hashlib.sha256(wanted.encode()).hexdigest()
+        known = [survey["change_numbers"].get(name) for survey in surveys.values()]
+        numbers = [
+            one["number"] + (one.get("hash") != digest)
+            for one in known
+            if isinstance(one, dict) and isinstance(one.get("number"), int)
+        ]
+        result[name] = {"number": max(numbers, default=0), "hash": digest}
+    return result
 
 
 class FilterModule:
@@ -91,4 +123,5 @@ class FilterModule:
             "raftpi_installed_clients": installed_clients,
             "raftpi_identity": identity,
             "raftpi_record": record,
+            "raftpi_change_numbers": change_numbers,
         }

@@ -28,19 +28,23 @@ def newest_wheel(paths):
 
 
 def release_name(wheel):
-    """Return the name of a release, `<version>-<hash of the wheel>`.
+    """Return the name of a release, `<version>-<hash of the package's files>`.
 
-    So two builds of the same version are different releases. Raises ValueError if this is no wheel
-    of raftpi.
+    So other sources are another release, but another umask or build tool is not. Raises ValueError
+    if this is no wheel of raftpi.
     """
     parts = Path(wheel).name.split("-")
     if not wheel.endswith(".whl") or parts[0] != "raftpi" or len(parts) < 5:
         raise ValueError(f"raftpi_wheel: {wheel} is not a wheel of raftpi")
     try:
-        digest = hashlib.sha256(Path(wheel).read_bytes()).hexdigest()
+        with zipfile.ZipFile(wheel) as archive:
+            names = sorted(name for name in archive.namelist() if ".dist-info/" not in name)
+            files = [(name, hashlib.sha256(archive.read(name)).hexdigest()) for name in names]
+    except zipfile.BadZipFile as error:
+        raise ValueError(f"raftpi_wheel: {wheel} is damaged: {error}") from error
     except OSError as error:
         raise ValueError(f"raftpi_wheel: cannot read {wheel}: {error.strerror}") from error
-    return f"{parts[1]}-{digest[:HASH_DIGITS]}"
+    return f"{parts[1]}-{hashlib.sha256(json.dumps(files).encode()).hexdigest()[:HASH_DIGITS]}"
 
 
 def wheel_features(wheel):

@@ -31,3 +31,14 @@
   ansible.builtin.command: journalctl --flush
   changed_when: true
   listen: Move the journal
+
+- name: Reload systemd
+  ansible.builtin.systemd_service:
+    daemon_reload: true
+
+# Otherwise the boards would disagree for some seconds. A stopped daemon reads them when it starts.
+- name: Let the daemon read the numbers of the changes
+  ansible.builtin.command: systemctl reload --no-block raftpi.service # noqa: command-instead-of-module
+  changed_when: false
+  failed_when: false
+  when: raftpi_survey.units['raftpi.service'].ActiveState == 'active'

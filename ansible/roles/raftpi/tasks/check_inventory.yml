@@ -31,6 +31,7 @@
 - name: Determine the release and the members
   ansible.builtin.set_fact:
     raftpi_release: "{{ raftpi_release }}"
+    raftpi_release_features: "{{ raftpi_release_features }}"
     raftpi_members: "{{ raftpi_members }}"
     raftpi_own_member: "{{ raftpi_own_member }}"
 

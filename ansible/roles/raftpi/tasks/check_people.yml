@@ -1,7 +1,7 @@
 ---
 - name: Look for the accounts of raftpi_people
   ansible.builtin.command: id -- {{ item | quote }}
-  loop: "{{ raftpi_people | raftpi_list }}"
+  loop: "{{ raftpi_new_people }}"
   register: raftpi_accounts
   changed_when: false
   failed_when: false

@@ -33,17 +33,17 @@
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
 
 - name: Start the regular check
-  ansible.builtin.import_tasks: start_timer.yml
+  ansible.builtin.import_tasks: apply_units.yml
   vars:
-    raftpi_timer_unit: raftpi-notify.timer
-  when: raftpi_release_can_notify
+    raftpi_units_now: "{{ raftpi_unit_differences | selectattr('is_on') | selectattr('service', 'equalto', 'notify') }}"
 
-- name: Stop the regular check, which this release does not have
-  ansible.builtin.systemd_service:
-    name: raftpi-notify.timer
-    enabled: false
-    state: stopped
-  when: not raftpi_release_can_notify and 'raftpi-notify.timer' in raftpi_survey.files
+# Otherwise the health check would show for two more minutes what is repaired. The run may go on
+# with a comparison of the replicas, and it reports its own failures.
+- name: Let the regular check see the repairs
+  ansible.builtin.shell: timeout 30 systemctl start raftpi-notify.service; timeout 10 systemctl reload raftpi.service
+  changed_when: false
+  failed_when: false
+  when: raftpi_release_can_notify and not raftpi_is_new and raftpi_unit_differences + raftpi_survey.damaged_files != []
 
 - name: Start the strip
   ansible.builtin.include_tasks: start_strip.yml
@@ -63,7 +63,7 @@
   ansible.builtin.file:
     path: /opt/raftpi/{{ item }}
     state: absent
-  loop: "{{ ['previous'] + raftpi_old_releases }}"
+  loop: "{{ ['previous'] * ('/opt/raftpi/previous' in raftpi_survey.paths) + raftpi_old_releases }}"
   vars:
     raftpi_old_releases: >-
       {{ raftpi_survey.releases | raftpi_outdated_releases(raftpi_release, raftpi_old_release_count | int, raftpi_survey.current)

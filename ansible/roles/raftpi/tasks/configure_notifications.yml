@@ -1,25 +1,40 @@
 ---
 - name: Install the destinations of notifications
   ansible.builtin.copy:
-    content: |
-      {% for name, value in raftpi_notify_settings.items() %}
-      {{ name }} = {{ value | to_json(ensure_ascii=false) }}
-      {% endfor %}
+    content: "{{ raftpi_access_files.notify.content }}"
     dest: /etc/raftpi/notify.toml
     owner: raftpi
     group: raftpi
     mode: "0600"
     validate: "{{ raftpi_new_command }} notify --validate %s"
   diff: false # they are secrets
-  when: raftpi_notify_settings != {} and raftpi_release_can_notify
+  when: raftpi_notify_settings != {} and [raftpi_access_files.notify] | raftpi_differing_files(raftpi_found_paths) != []
 
 - name: Delete the destinations of notifications
   ansible.builtin.file:
     path: /etc/raftpi/notify.toml
     state: absent
-  when: raftpi_notify_settings == {} and raftpi_survey.has_notify_settings
+  when: raftpi_notify_settings == {} and raftpi_access_files.notify.dest in raftpi_survey.paths
+
+# By these numbers the health check finds a board that has missed a change. The hashes are secrets too.
+- name: Count the changes of the destinations
+  ansible.builtin.copy:
+    content: "{{ raftpi_numbers_file.content }}"
+    dest: "{{ raftpi_numbers_file.dest }}"
+    owner: raftpi
+    group: raftpi
+    mode: "0600"
+  vars:
+    raftpi_numbers_file:
+      dest: /etc/raftpi/changes.json
+      content: "{{ raftpi_members | raftpi_change_numbers(hostvars, raftpi_surveys) | to_nice_json }}\n"
+      owner: raftpi:raftpi
+      mode: "0600"
+  diff: false
+  when: "[raftpi_numbers_file] | raftpi_differing_files(raftpi_found_paths) != []"
+  notify: Let the daemon read the numbers of the changes
 
 - name: Warn that this release sends no notifications
   ansible.builtin.debug:
-    msg: "WARNING: release {{ raftpi_release }} cannot send notifications or heartbeats"
+    msg: "WARNING: the release on {{ inventory_hostname }} cannot send notifications or heartbeats"
   when: raftpi_notify_settings != {} and not raftpi_release_can_notify

@@ -23,7 +23,7 @@
   when: raftpi_new_client_key.stdout is defined
 
 - name: Create the next keys
-  ansible.builtin.import_tasks: create_next_keys.yml
+  ansible.builtin.include_tasks: create_next_keys.yml
   when: raftpi_gets_new_keys
 
 - name: Check that the keys of all members are known

@@ -13,7 +13,7 @@
     path: "{{ item }}"
     state: absent
   loop: >-
-    {{ raftpi_strip_system_files | map(attribute='path') | list + [raftpi_strip_restart_note,
+    {{ raftpi_strip_system_files | map(attribute='dest') | list + [raftpi_strip_restart_note,
     '/etc/systemd/system/raftpi-strip.service', '/etc/raftpi/strip.key', '/etc/raftpi/strip.next.key', '/etc/raftpi/strip.old.key'] }}
 
 - name: Delete the user of the strip

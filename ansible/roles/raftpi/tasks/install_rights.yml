@@ -14,7 +14,7 @@
   raftpi_file:
     content: "{{ raftpi_rights_text }}"
     dest: /etc/raftpi/rights.toml
-  when: raftpi_granted_rights.clients != [] or raftpi_needs_rights_file
+  when: "[raftpi_access_files.rights] | raftpi_differing_files(raftpi_found_paths) != []"
   register: raftpi_written_rights
 
 - name: Delete the last keys with rights
@@ -29,9 +29,9 @@
 # The gateway notices a new file by itself.
 - name: Copy the tokens for the gateway
   ansible.builtin.copy:
-    content: "{{ raftpi_granted_rights.tokens | raftpi_tokens_text(raftpi_tokens_text) }}"
+    content: "{{ raftpi_access_files.tokens.content }}"
     dest: "{{ raftpi_web_tokens_path }}"
     owner: root
     group: raftpi
     mode: "0640"
-  when: raftpi_has_token_file
+  when: "[raftpi_access_files.tokens] | raftpi_differing_files(raftpi_found_paths) != []"

@@ -9,7 +9,8 @@
   ansible.builtin.import_tasks: survey.yml
 
 - name: Check that the people have accounts
-  ansible.builtin.import_tasks: check_people.yml
+  ansible.builtin.include_tasks: check_people.yml
+  when: raftpi_new_people != []
 
 - name: Check that the cluster can use this release
   ansible.builtin.import_tasks: check_feature_level.yml
@@ -18,7 +19,14 @@
 - name: Check the rights of keys and tokens
   ansible.builtin.import_tasks: check_rights.yml
 
-- name: Install packages and unpack the release
+- name: Compare the files and units with what the board should have
+  ansible.builtin.set_fact:
+    raftpi_file_differences: >-
+      {{ (raftpi_system_files + raftpi_timer_files + raftpi_strip_system_files * raftpi_has_strip) | raftpi_differing_files(raftpi_survey.paths) }}
+    raftpi_permission_differences: "{{ raftpi_tmpfiles_text | raftpi_permissions(raftpi_survey.paths) | raftpi_differing_files(raftpi_survey.paths) }}"
+    raftpi_unit_differences: "{{ raftpi_wanted_units | raftpi_differing_units(raftpi_survey.units) }}"
+
+- name: Install packages, the release and files
   ansible.builtin.import_tasks: install_release.yml
 
 - name: Create missing keys
@@ -47,5 +55,14 @@
 - name: Publish keys and addresses
   ansible.builtin.import_tasks: publish_members.yml
 
+- name: Determine whether all boards are still as the survey has found them
+  ansible.builtin.set_fact:
+    raftpi_is_survey_valid: >-
+      {{ raftpi_members_file is not changed and raftpi_deleted_rights is not changed
+      and ansible_play_hosts | map('extract', hostvars, 'raftpi_differences') is not any
+      and ansible_play_hosts | map('extract', hostvars, 'raftpi_changes') is not any
+      and ansible_play_hosts | map('extract', hostvars, 'raftpi_is_new') is not any }}
+
 - name: Start what does not run
-  ansible.builtin.import_tasks: start_stopped_services.yml
+  ansible.builtin.include_tasks: start_stopped_services.yml
+  when: not raftpi_is_survey_valid or raftpi_verb != "" or raftpi_survey.strip.has_user

@@ -1,13 +1,5 @@
 ---
 # The user and the key of the strip. The service starts at the end of the run (start_strip.yml).
-- name: Copy the definitions of the strip's user and device
-  raftpi_file:
-    content: "{{ lookup('ansible.builtin.file', raftpi_repository ~ '/systemd/' ~ item.source, rstrip=false) }}"
-    dest: "{{ item.path }}"
-  loop: "{{ raftpi_strip_system_files }}"
-  loop_control:
-    label: "{{ item.path }}"
-
 - name: Create the user of the strip
   ansible.builtin.command: systemd-sysusers /usr/lib/sysusers.d/raftpi-strip.conf
   changed_when: true

@@ -3,9 +3,9 @@
 # for this. The board is raftpi_target_host, or else the one that runs these tasks.
 - name: Install the public keys
   raftpi_file:
-    content: "{{ lookup('ansible.builtin.template', 'trusted.toml.j2') }}"
+    content: "{{ raftpi_access_files.trusted.content }}"
     dest: /etc/raftpi/trusted.toml
-  when: not raftpi_insecure_network | bool
+  when: "[raftpi_access_files.trusted] | raftpi_differing_files(raftpi_found_paths) != []"
   register: raftpi_trusted_file
 
 # New boards get the whole file later.
@@ -16,13 +16,18 @@
     replace: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
     validate: sh -c '/usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
-  when: hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.settings != {}
+  when:
+    - hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.settings != {}
+    - not (raftpi_is_survey_valid and raftpi_survey.settings | raftpi_has_members(lookup('ansible.builtin.template', 'members.toml.j2')))
   register: raftpi_members_file
 
 # The gateway reads them by itself. A stopped daemon stays stopped. In a rollback, the daemon of this
-# board may still be starting, and a reload would wait for that without a time limit.
+# board may still be starting, and a reload would wait for that without a time limit. With a
+# damaged unit file, systemd would restart the daemon instead.
 - name: Let the running daemon read them
-  ansible.builtin.command: systemctl try-reload-or-restart {{ raftpi_reload_option }} raftpi.service # noqa: command-instead-of-module
+  ansible.builtin.shell: >-
+    [ "$(systemctl show --value --property CanReload raftpi.service)" = no ]
+    || systemctl try-reload-or-restart {{ raftpi_reload_option }} raftpi.service
   vars:
     raftpi_reload_option: "{{ '--no-block' if raftpi_target_host | default('') == inventory_hostname else '' }}"
     raftpi_has_new_files: >-

@@ -1,8 +1,7 @@
 ---
-# Change one board (the play has serial: 1), unless it is as the inventory wants it. If it does not
-# work afterwards, it gets everything back that it had, and the run ends.
+# Change one board (the play has serial: 1). If it does not work afterwards, it gets everything back
+# that it had, and the run ends.
 - name: Change the board
-  when: raftpi_changes | default([]) != []
   vars:
     raftpi_needs_others: "{{ raftpi_changes | intersect(['daemon', 'address']) != [] and not raftpi_restart_anyway | bool }}"
     # A daemon that an older playbook has started learns new addresses only by its restart.

@@ -15,6 +15,7 @@
       member_ids: "{{ raftpi_survey.settings.member | default([]) | map(attribute='id') }}"
       old: "{{ raftpi_record_file.content | default('') | raftpi_read_record }}"
       settings: "{{ raftpi_given_settings }}"
+      applies_only_messages: "{{ raftpi_applies_only_messages | default(false) }}"
       had_access: >-
         {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
         + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
@@ -33,4 +34,4 @@
       {{ ansible_play_hosts | map('extract', hostvars) | selectattr('raftpi_record_part', 'defined')
       | map(attribute='raftpi_record_part') | raftpi_record }}
   diff: false
-  when: raftpi_new_record | to_json != raftpi_record_part.old | to_json
+  when: raftpi_new_record | to_json != raftpi_record_part.old | to_json or raftpi_survey.paths['/etc/raftpi/inventory.json'].mode != '0600'

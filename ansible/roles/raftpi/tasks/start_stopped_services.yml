@@ -19,11 +19,6 @@
           - "{{ raftpi_journal.stdout_lines }}"
           - Repair the cause, then run the playbook again.
 
-- name: Note that a new board is complete
-  ansible.builtin.set_fact:
-    raftpi_changes: []
-  when: raftpi_is_new
-
 # A board with data starts as it is, so that the cluster works before anything is changed. If its
 # address has changed, it would wait for the old one.
 - name: Start the board
@@ -43,33 +38,29 @@
           raftpi does not start on {{ inventory_hostname }} with its present release and settings. It gets those of
           the inventory next.
 
-- name: Start the LED service
-  ansible.builtin.systemd_service:
-    name: raftpi-led
-    enabled: true
-    state: started
-  when: raftpi_lamp | bool and 'lamp' not in raftpi_changes
+# A service that changes is started with its change. The strip and the regular check start at the end.
+- name: Start, enable and stop units
+  ansible.builtin.import_tasks: apply_units.yml
+  vars:
+    raftpi_units_now: >-
+      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + ['strip', 'notify'])
+      + raftpi_unit_differences | rejectattr('is_on') }}
 
-- name: Start the gateway
-  ansible.builtin.systemd_service:
-    name: raftpi-web
-    enabled: true
-    state: started
-  when: raftpi_web | bool and 'web' not in raftpi_changes
-
-- name: Stop what the inventory has turned off
-  ansible.builtin.systemd_service:
-    name: "{{ item }}"
-    enabled: false
-    state: stopped
-  loop: >-
-    {{ (['raftpi-led.service'] if not raftpi_lamp | bool else []) + (['raftpi-web.service'] if not raftpi_web | bool else [])
-    + (['raftpi-backup.timer'] if not raftpi_has_backups else []) + (['raftpi-strip.service'] if not raftpi_has_strip else []) }}
-  when: item in raftpi_survey.files
+- name: Note that a new board is complete
+  ansible.builtin.set_fact:
+    raftpi_changes: []
+  when: raftpi_is_new
 
 - name: Delete the strip that the inventory has turned off
   ansible.builtin.include_tasks: delete_strip.yml
   when: not raftpi_strip | bool and raftpi_survey.strip.has_user
+
+- name: Check the ports of the boards that join
+  ansible.builtin.include_tasks: check_ports.yml
+  vars:
+    raftpi_joining_ports: >-
+      {{ raftpi_members | selectattr('host', 'in', ansible_play_hosts) | raftpi_joining_ports(hostvars, raftpi_known_nodes.members if raftpi_verb else []) }}
+  when: not ansible_check_mode and ansible_play_hosts | length > 1 and raftpi_joining_ports != []
 
 - name: Wait until the board works
   ansible.builtin.import_tasks: wait_for_leader.yml

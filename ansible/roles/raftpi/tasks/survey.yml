@@ -12,6 +12,7 @@
 - name: Save the information
   ansible.builtin.set_fact:
     raftpi_survey: "{{ raftpi_survey_run.stdout_lines | last | from_json }}"
+    raftpi_is_survey_valid: true
 
 # The summary repeats this, but a timing that is too fast may end the run before it.
 - name: Warn of a timing that is too fast for Wi-Fi
@@ -21,7 +22,7 @@
 
 # remove.yml has no release, and installs nothing.
 - name: Check that a new board keeps its data on a disk
-  ansible.builtin.import_tasks: check_data_medium.yml
+  ansible.builtin.include_tasks: check_data_medium.yml
   when: raftpi_release != 'none' and not raftpi_survey.has_data and not raftpi_allow_data_in_memory | bool
 
 - name: Get the status of the cluster

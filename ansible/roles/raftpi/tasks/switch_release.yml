@@ -15,6 +15,7 @@
     content: "{{ lookup('ansible.builtin.file', 'raftpi', rstrip=false) }}"
     dest: /usr/local/bin/raftpi
     mode: "0755"
+  when: not raftpi_survey.is_installed
 
 # After a power cut the old release starts with this file. If it refuses the file (exit code 10), the
 # file is written only after the new release is selected.
@@ -33,16 +34,9 @@
   failed_when: raftpi_configured is failed and raftpi_configured.exit_status | default(0) != 10
 
 - name: Install the systemd units
-  raftpi_file:
-    content: "{{ lookup('ansible.builtin.file', raftpi_repository ~ '/systemd/' ~ item, rstrip=false) }}"
-    dest: /etc/systemd/system/{{ item }}
-  loop: "{{ raftpi_units }}"
-
-- name: Set the environment of the LED service
-  raftpi_file:
-    content: "{{ lookup('ansible.builtin.template', 'lamp.conf.j2') }}"
-    dest: /etc/systemd/system/raftpi-led.service.d/ansible.conf
-  when: raftpi_lamp | bool
+  ansible.builtin.import_tasks: apply_files.yml
+  vars:
+    raftpi_files: "{{ raftpi_service_files | raftpi_differing_files(raftpi_survey.paths) }}"
 
 # From now on, the board starts the new release.
 - name: Select the new release

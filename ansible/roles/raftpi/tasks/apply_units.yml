@@ -1,0 +1,14 @@
+---
+# raftpi_units_now is a part of raftpi_unit_differences. Nothing is restarted, and a daemon with data
+# is only enabled.
+- name: Correct the units that differ
+  ansible.builtin.systemd_service:
+    name: "{{ item.name }}"
+    enabled: "{{ item.is_on }}"
+    state: "{{ omit if item.service == 'daemon' and not raftpi_is_new else 'started' if item.is_on else 'stopped' }}"
+    daemon_reload: true
+  timeout: "{{ raftpi_ready_timeout_s | int }}"
+  loop: "{{ raftpi_units_now }}"
+  loop_control:
+    label: "{{ item.name }}"
+  when: not ansible_check_mode or item.name in raftpi_survey.files

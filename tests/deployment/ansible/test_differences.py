@@ -1,0 +1,105 @@
+"""What a board should have is compared with what the survey finds."""
+
+import socket
+
+import pytest
+import yaml
+
+from tests.deployment.ansible.paths import ROLE, ROOT, load
+
+differences, survey = load("filter_plugins/raftpi_differences.py"), load("files/survey.py")
+record = load("filter_plugins/raftpi_record.py")
+COMMAND = "/usr/local/bin/raftpi"
+
+
+def install(root, *paths):
+    for path in (root / one[1:] for one in paths):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("ä\n")
+        path.chmod(0o644)
+    return survey.paths(root)
+
+
+def test_the_survey_sees_every_file_that_a_board_should_have(tmp_path):
+    tables = yaml.safe_load((ROLE / "vars/main.yml").read_text())
+    files = [*tables["raftpi_system_files"], *tables["raftpi_strip_system_files"]]
+    paths = {one["dest"] for one in [*files, tables["raftpi_lamp_file"]]}
+    paths |= {"/etc/systemd/system/raftpi.service", "/etc/raftpi/keys/node.key"}
+    assert paths <= install(tmp_path, *paths).keys()
+    assert {one["name"] for one in tables["raftpi_wanted_units"]} <= set(survey.UNITS)
+
+
+@pytest.mark.parametrize(
+    ("changes", "text"),
+    [
+        ({}, ""),
+        ({"content": "ä"}, "has other content"),
+        ({"content": "", "when": False}, ""),
+        ({"mode": "0755"}, "the mode 0644"),
+        ({"owner": "nobody:nogroup"}, "has the owner"),
+        ({"absent": True}, "is no longer wanted"),
+        ({"dest": "/other"}, "is missing"),
+        ({"dest": "/other", "absent": True}, ""),
+    ],
+)
+def test_files(tmp_path, changes, text):
+    found = install(tmp_path, COMMAND)
+    wanted = {"dest": COMMAND, "content": "ä\n", "owner": found[COMMAND]["owner"]} | changes
+    differing = differences.differing_files([wanted], found)
+    assert [text in one["text"] for one in differing] == [True] * bool(text)
+
+
+def test_a_private_key_gets_its_owner_back_and_is_not_read(tmp_path):
+    found, key = install(tmp_path, "/etc/raftpi/keys/node.key"), "/etc/raftpi/keys/node.key"
+    wanted = differences.permissions((ROOT / "systemd/raftpi.tmpfiles").read_text(), found)
+    assert {"dest": key, "mode": "0600", "owner": "raftpi:raftpi"} in wanted
+    assert found[key]["hash"] == ""
+
+
+@pytest.mark.parametrize(
+    ("is_on", "enabled", "active", "texts"),
+    [
+        (True, "enabled", "active", []),
+        (True, "disabled", "active", ["a is not enabled"]),
+        (True, "enabled", "activating", ["a does not run"]),
+        (False, "", "inactive", []),
+        (False, "enabled", "failed", ["a is no longer wanted"]),
+    ],
+)
+def test_units(is_on, enabled, active, texts):
+    found = {"a": {"UnitFileState": enabled, "ActiveState": active}}
+    differing = differences.differing_units([{"name": "a", "is_on": is_on}], found)
+    assert [one["text"] for one in differing] == texts
+
+
+def test_a_change_counts_only_for_the_boards_that_it_concerns():
+    members = [{"host": name, "name": name} for name in "ab"]
+
+    def run(url_of_b, *files):
+        variables = {"a": {"raftpi_notify_url": "own"}, "b": {"raftpi_notify_url": url_of_b}}
+        surveys = {n: {"change_numbers": file} for n, file in enumerate(files)}
+        return record.change_numbers(members, variables, surveys)
+
+    first = run("old", {}, {"b": "damaged"})
+    second = run("new", first)
+    assert [one["number"] for one in (*first.values(), *second.values())] == [0, 0, 0, 1]
+    assert run("new", second, first) == run("new", {}, second) == second
+
+
+def test_a_partial_run_stores_only_the_settings_that_it_applies():
+    old = {"settings": {"1": {"raftpi_timing": "wired", "raftpi_notify_command": "cat"}}}
+    board = {"id": 1, "member_ids": [1], "old": old, "had_access": [], "has_access": []}
+    board["settings"] = {"raftpi_timing": "wifi", "raftpi_notify_url": "new"}
+    stored = record.record([board | {"applies_only_messages": True}])["settings"]["1"]
+    assert stored == {"raftpi_timing": "wired", "raftpi_notify_url": "new"}
+
+
+def test_a_port_is_closed_only_if_ssh_answers_and_a_daemon_listens(monkeypatch):
+    ports = load("files/closed_ports.py")
+    monkeypatch.setattr(ports, "PAUSE_S", 0)
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        good, bad = server.getsockname()[1], refusing.getsockname()[1]
+        board = {"address": "127.0.0.1", "ssh_port": good, "ports": [good, bad], "listens": True}
+        cases = (board, board | {"listens": False}, board | {"ssh_port": bad})
+        assert list(map(ports.closed_ports, cases)) == [[bad], [], []]
