@@ -5,6 +5,7 @@ RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON. I
 RAFTPI_RESULTS it leaves the files `task` (the current one), `report` and `recap`.
 """
 
+import gc
 import json
 import os
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase  # type: ignore[import-not-found]
+from ansible.plugins.loader import filter_loader, test_loader  # type: ignore[import-not-found]
 
 # Tasks that may take minutes on a Pi Zero, by the beginning of their names, and their results.
 LONG_TASKS = {
@@ -36,6 +38,12 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         self._play = play
+        # Ansible forks for each task and board. Each child would load all filters again, and its
+        # garbage collector would copy the memory of the parent.
+        if play.roles:
+            filter_loader.get("default")
+            test_loader.get("defined")
+        gc.freeze()
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
         _leave("task", task.name.partition(" (FAILED")[0])

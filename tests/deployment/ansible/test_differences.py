@@ -56,6 +56,22 @@ def test_a_private_key_gets_its_owner_back_and_is_not_read(tmp_path):
     assert found[key]["hash"] == ""
 
 
+def test_the_target_of_a_link_keeps_its_owner(tmp_path):
+    install(tmp_path, "/secret", "/etc/raftpi/keys/node.key")
+    (tmp_path / "etc/raftpi/keys/a.key").symlink_to(tmp_path / "secret")
+    wanted = [{"dest": "/etc/raftpi/keys/a.key", "owner": "raftpi:raftpi"}]
+    assert differences.differing_files(wanted, survey.paths(tmp_path)) == []
+
+
+@pytest.mark.parametrize(("old", "new"), [("id", "ie"), ('a"', '~"'), ("public", "#")])
+def test_damaged_keys_are_not_copied_to_other_boards(tmp_path, old, new):
+    path, text = tmp_path / "trusted.toml", f'[[node]]\nid = 1\npublic = "{"a" * 40}"'
+    path.write_text(text)
+    assert survey.trusted(path)
+    path.write_text(text.replace(old, new))
+    assert survey.trusted(path) is None
+
+
 @pytest.mark.parametrize(
     ("is_on", "enabled", "active", "texts"),
     [
@@ -76,9 +92,8 @@ def test_a_change_counts_only_for_the_boards_that_it_concerns():
     members = [{"host": name, "name": name} for name in "ab"]
 
     def run(url_of_b, *files):
-        variables = {"a": {"raftpi_notify_url": "own"}, "b": {"raftpi_notify_url": url_of_b}}
         surveys = {n: {"change_numbers": file} for n, file in enumerate(files)}
-        return record.change_numbers(members, variables, surveys)
+        return record.change_numbers(members, ["own", url_of_b], surveys)
 
     first = run("old", {}, {"b": "damaged"})
     second = run("new", first)

@@ -30,31 +30,18 @@ def test_it_acts_only_while_wifi_is_set_up_and_not_connected(tmp_path, device, p
 
 @pytest.mark.slow
 def test_only_boards_with_wifi_get_the_units(ansible, tmp_path):
-    survey = {
-        "has_network_manager": True,
-        "wireless": ["wlan0"],
-        "files": {},
-        "boot_config": "",
-        **dict.fromkeys(("has_watchdog", "has_system_watchdog", "has_avahi", "has_iw"), False),
-    }
+    survey = {"has_network_manager": True, "wireless": ["wlan0"]}
     hosts = {
-        "wifi": {"raftpi_survey": survey},
-        "wired": {"raftpi_survey": survey | {"wireless": []}},
-        "untuned": {"raftpi_survey": survey, "raftpi_tune_network": False},
+        "wifi": {"raftpi_survey": survey, "expected": 2},
+        "wired": {"raftpi_survey": survey | {"wireless": []}, "expected": 0},
+        "untuned": {"raftpi_survey": survey, "raftpi_tune_network": False, "expected": 0},
     }
     (tmp_path / "hosts.json").write_text(json.dumps({"raftpi": {"hosts": hosts}}))
-    # The play ends before its handlers, which need a running systemd.
-    tasks = [
-        {"import_role": {"name": str(ROLE), "tasks_from": "configure_system.yml"}},
-        {"meta": "end_play"},
-    ]
-    play = {"hosts": "raftpi", "connection": "local", "gather_facts": False, "become": False}
-    play |= {"vars": {"raftpi_repository": str(ROOT)}, "tasks": tasks}
+    count = "raftpi_timer_files | selectattr('dest', 'search', 'raftpi-wifi') | length"
+    given = {"raftpi_repository": str(ROOT), "raftpi_release_can_notify": True}
+    check = {"assert": {"that": f"{count} == expected"}, "vars": given}
+    role = {"role": str(ROLE), "tags": "never"}
+    play = {"hosts": "raftpi", "gather_facts": False, "roles": [role], "tasks": [check]}
     (tmp_path / "play.yml").write_text(json.dumps([play]))
-    done = ansible("ansible-playbook", "-C", "-i", tmp_path / "hosts.json", tmp_path / "play.yml")
-    assert done.returncode == 0, done.stdout + done.stderr
-    changed = [line for line in done.stdout.splitlines() if line.startswith("changed:")]
-    assert [line for line in changed if "raftpi-wifi" in line] == [
-        "changed: [wifi] => (item=raftpi-wifi.service)",
-        "changed: [wifi] => (item=raftpi-wifi.timer)",
-    ]
+    done = ansible("ansible-playbook", "-i", tmp_path / "hosts.json", tmp_path / "play.yml")
+    assert done.stdout.count("All assertions passed") == len(hosts), done.stdout + done.stderr

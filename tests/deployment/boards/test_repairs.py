@@ -105,3 +105,21 @@ def test_the_firewall_of_a_new_card_is_named(household):
         assert terminal.finish() != 0
     firewall("-D")
     assert HEALTHY in household.laptop.run("make boards YES=1")
+
+
+def test_a_learner_with_a_new_card_does_not_count_for_the_majority_in_a_recovery(household):
+    laptop = household.laptop
+    household.write_card(THIRD)
+    # With this timing, the leader needs some seconds to notice that it is alone.
+    laptop.run(
+        "ssh-keygen -R pi13.local; make boards-site raftpi_timing=slow raftpi_restart_anyway=true\n"
+        f"{RAFTPI} transfer pi11 --timeout 60"
+    )
+    home_network.cut_power(SECOND)
+    FIRST.attempt("/usr/local/bin/raftpi", "member", "replace", "pi13", "--timeout", "10")
+    assert "learner" in THIRD.attempt("/usr/local/bin/raftpi", "status").stdout
+    command = "make boards-recover raftpi_lost=pi12,pi13"
+    assert command in laptop.run("make boards-recover || true")
+    laptop.run(command)
+    assert laptop.run(f"{RAFTPI} member list").count(" voter ") == 2
+    assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"

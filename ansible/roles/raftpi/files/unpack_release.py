@@ -42,10 +42,11 @@ def unpack(wheel, release):
 
 def replace_if_different(new, old):
     """Replace one file in one step, because running services may import it at any time."""
+    old.parent.mkdir(parents=True, exist_ok=True)
+    old.parent.chmod(0o755)
     with suppress(OSError):
         if (old.read_bytes(), old.stat().st_mode) == (new.read_bytes(), new.stat().st_mode):
             return
-    old.parent.mkdir(parents=True, exist_ok=True)
     new.replace(old)
 
 

@@ -31,7 +31,7 @@ def _difference(file, found):
         return "is missing"
     if "content" in file and hashlib.sha256(file["content"].encode()).hexdigest() != found["hash"]:
         return "has other content"
-    if (file["owner"], file["mode"]) != (found["owner"], found["mode"]):
+    if not found["is_link"] and (file["owner"], file["mode"]) != (found["owner"], found["mode"]):
         return f"has the owner {found['owner']} and the mode {found['mode']}"
     return ""
 
@@ -50,6 +50,11 @@ def permissions(tmpfiles_text, found):
         for path in found
         if fnmatchcase(path, pattern)
     ]
+
+
+def without_content(files, found):
+    """Return those of these files that exist, so that only their owners and modes are compared."""
+    return [{"dest": one["dest"]} for one in files if one["dest"] in found]
 
 
 def differing_units(wanted, found):
@@ -82,6 +87,7 @@ class FilterModule:
         return {
             "raftpi_differing_files": differing_files,
             "raftpi_copies": copies,
+            "raftpi_without_content": without_content,
             "raftpi_permissions": permissions,
             "raftpi_differing_units": differing_units,
             "raftpi_has_members": has_members,

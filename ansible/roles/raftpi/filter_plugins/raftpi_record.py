@@ -92,16 +92,15 @@ def _with_messages(old, new):
     return {name: source[name][name] for name in SETTINGS if name in source[name]}
 
 
-def change_numbers(members, hostvars, surveys):
+def change_numbers(members, settings, surveys):
     """Return /etc/raftpi/changes.json: how often each member's settings for messages have changed.
 
     The boards in a run also count for those that are off. Daemons publish only the numbers.
+    `settings` has those of each member as a text, in the same order.
     """
     result = {}
-    for member in members:
-        variables, name = hostvars[member["host"]], member["name"]
-        wanted = json.dumps([str(variables.get(one) or "") for one in MESSAGE_SETTINGS])
-        digest = hashlib.sha256(wanted.encode()).hexdigest()
+    for member, wanted in zip(members, settings, strict=True):
+        name, digest = member["name"], hashlib.sha256(wanted.encode()).hexdigest()
         known = [survey["change_numbers"].get(name) for survey in surveys.values()]
         numbers = [
             one["number"] + (one.get("hash") != digest)

@@ -56,10 +56,12 @@ def main() -> None:
                 write(module, path, text.encode())
     except OSError as error:
         module.fail_json(msg=f"cannot write {dest}: {error.strerror}")
-    target, (user, group) = str(path.resolve()), module.params["owner"].split(":")
-    changed = module.set_owner_if_different(target, user, changed)
-    changed = module.set_group_if_different(target, group, changed)
-    changed = module.set_mode_if_different(target, module.params["mode"], changed)
+    # The user raftpi can make links in the directory of its keys.
+    if not path.is_symlink():
+        user, group = module.params["owner"].split(":")
+        changed = module.set_owner_if_different(dest, user, changed)
+        changed = module.set_group_if_different(dest, group, changed)
+        changed = module.set_mode_if_different(dest, module.params["mode"], changed)
     if text is None:  # it may be a private key
         module.exit_json(changed=changed)
     before = (old or b"").decode(errors="replace")

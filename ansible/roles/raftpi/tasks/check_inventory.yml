@@ -21,7 +21,7 @@
     raftpi_variable_errors: "{{ raftpi_variable_values | raftpi_variable_errors(raftpi_defaults) + ansible_inventory_sources | raftpi_octal_numbers }}"
 
 - name: Report unknown variables
-  ansible.builtin.import_tasks: report_mistakes.yml
+  ansible.builtin.include_tasks: report_mistakes.yml
   vars:
     raftpi_mistakes: "{{ hostvars[inventory_hostname] | raftpi_unknown_variables(raftpi_defaults) }}"
   when: raftpi_mistakes != []

@@ -32,10 +32,10 @@
   loop: "{{ raftpi_key_files }}"
   when: raftpi_has_next_keys or raftpi_survey.has_old_keys
 
-- name: Start the regular check
+- name: Start the regular check, or stop it if this release has none
   ansible.builtin.import_tasks: apply_units.yml
   vars:
-    raftpi_units_now: "{{ raftpi_unit_differences | selectattr('is_on') | selectattr('service', 'equalto', 'notify') }}"
+    raftpi_units_now: "{{ raftpi_unit_differences | selectattr('service', 'equalto', 'notify') }}"
 
 # Otherwise the health check would show for two more minutes what is repaired. The run may go on
 # with a comparison of the replicas, and it reports its own failures.
@@ -56,8 +56,6 @@
 
 - name: Save which release, settings and keys are in use
   ansible.builtin.import_tasks: save_applied_state.yml
-  vars:
-    raftpi_keeps_old_keys: false
 
 - name: Delete old releases
   ansible.builtin.file:

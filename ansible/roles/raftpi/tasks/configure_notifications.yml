@@ -25,9 +25,14 @@
     group: raftpi
     mode: "0600"
   vars:
+    # Of a board that is off, only the inventory is known. A value that needs more counts as empty.
+    raftpi_destinations: |
+      {% for given in raftpi_members | map(attribute='host') | map('extract', hostvars) %}
+      {{ [given.raftpi_notify_url, given.raftpi_notify_command, given.raftpi_heartbeat_url] | map('default', '', true) | list | to_json }}
+      {% endfor %}
     raftpi_numbers_file:
       dest: /etc/raftpi/changes.json
-      content: "{{ raftpi_members | raftpi_change_numbers(hostvars, raftpi_surveys) | to_nice_json }}\n"
+      content: "{{ raftpi_members | raftpi_change_numbers(raftpi_destinations.splitlines(), raftpi_surveys) | to_nice_json }}\n"
       owner: raftpi:raftpi
       mode: "0600"
   diff: false

@@ -25,12 +25,3 @@
 - name: Create the next keys
   ansible.builtin.include_tasks: create_next_keys.yml
   when: raftpi_gets_new_keys
-
-- name: Check that the keys of all members are known
-  ansible.builtin.assert:
-    that: raftpi_trusted_keys.unknown == []
-    fail_msg: >-
-      The public keys of these boards are unknown: {{ raftpi_trusted_keys.unknown | join(', ') }}. Start them and
-      run the playbook again without --limit, or remove them from the inventory.
-    quiet: true
-  when: not ansible_check_mode

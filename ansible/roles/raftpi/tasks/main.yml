@@ -23,15 +23,29 @@
   ansible.builtin.set_fact:
     raftpi_file_differences: >-
       {{ (raftpi_system_files + raftpi_timer_files + raftpi_strip_system_files * raftpi_has_strip) | raftpi_differing_files(raftpi_survey.paths) }}
-    raftpi_permission_differences: "{{ raftpi_tmpfiles_text | raftpi_permissions(raftpi_survey.paths) | raftpi_differing_files(raftpi_survey.paths) }}"
+    raftpi_permission_differences: >-
+      {{ (raftpi_tmpfiles_text | raftpi_permissions(raftpi_survey.paths) + raftpi_service_files | raftpi_without_content(raftpi_survey.paths))
+      | raftpi_differing_files(raftpi_survey.paths) }}
     raftpi_unit_differences: "{{ raftpi_wanted_units | raftpi_differing_units(raftpi_survey.units) }}"
 
 - name: Install packages, the release and files
-  ansible.builtin.import_tasks: install_release.yml
+  ansible.builtin.include_tasks: install_release.yml
+  when: >-
+    raftpi_file_differences + raftpi_permission_differences + raftpi_survey.missing_packages + raftpi_survey.missing_users + raftpi_new_people != []
+    or not (raftpi_survey.release_ready and raftpi_survey.current and raftpi_survey.node_key) or raftpi_survey.needs_gpio_rule
 
 - name: Create missing keys
-  ansible.builtin.import_tasks: create_keys.yml
-  when: not raftpi_insecure_network | bool
+  ansible.builtin.include_tasks: create_keys.yml
+  when: not raftpi_insecure_network | bool and ("" in [raftpi_survey.node_key, raftpi_survey.client_key] or raftpi_gets_new_keys)
+
+- name: Check that the keys of all members are known
+  ansible.builtin.assert:
+    that: raftpi_trusted_keys.unknown == []
+    fail_msg: >-
+      The public keys of these boards are unknown: {{ raftpi_trusted_keys.unknown | join(', ') }}. Start them and
+      run the playbook again without --limit, or remove them from the inventory.
+    quiet: true
+  when: not ansible_check_mode and not raftpi_insecure_network | bool
 
 - name: Prepare the strip
   ansible.builtin.include_tasks: prepare_strip.yml
@@ -55,13 +69,8 @@
 - name: Publish keys and addresses
   ansible.builtin.import_tasks: publish_members.yml
 
-- name: Determine whether all boards are still as the survey has found them
-  ansible.builtin.set_fact:
-    raftpi_is_survey_valid: >-
-      {{ raftpi_members_file is not changed and raftpi_deleted_rights is not changed
-      and ansible_play_hosts | map('extract', hostvars, 'raftpi_differences') is not any
-      and ansible_play_hosts | map('extract', hostvars, 'raftpi_changes') is not any
-      and ansible_play_hosts | map('extract', hostvars, 'raftpi_is_new') is not any }}
+- name: Name the differences
+  ansible.builtin.import_tasks: name_differences.yml
 
 - name: Start what does not run
   ansible.builtin.include_tasks: start_stopped_services.yml

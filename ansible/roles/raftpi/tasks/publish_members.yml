@@ -1,9 +1,14 @@
 ---
 # Tell a board and its running services the keys and addresses of all members. They need no restart
 # for this. The board is raftpi_target_host, or else the one that runs these tasks.
+- name: Determine the members and keys that all boards get now
+  ansible.builtin.set_fact:
+    raftpi_members_text: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
+    raftpi_trusted_text: "{{ lookup('ansible.builtin.template', 'trusted.toml.j2') }}"
+
 - name: Install the public keys
   raftpi_file:
-    content: "{{ raftpi_access_files.trusted.content }}"
+    content: "{{ raftpi_trusted_text }}"
     dest: /etc/raftpi/trusted.toml
   when: "[raftpi_access_files.trusted] | raftpi_differing_files(raftpi_found_paths) != []"
   register: raftpi_trusted_file
@@ -13,12 +18,12 @@
   ansible.builtin.replace:
     path: /etc/raftpi/raftpi.toml
     regexp: '(?s)^\[\[member\]\]\n.*?(?=^(?:#[^\n]*\n)?\[lamp\]$)'
-    replace: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
+    replace: "{{ raftpi_members_text }}"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
     validate: sh -c '/usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
   when:
     - hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.settings != {}
-    - not (raftpi_is_survey_valid and raftpi_survey.settings | raftpi_has_members(lookup('ansible.builtin.template', 'members.toml.j2')))
+    - not (raftpi_is_survey_valid and raftpi_survey.settings | raftpi_has_members(raftpi_members_text))
   register: raftpi_members_file
 
 # The gateway reads them by itself. A stopped daemon stays stopped. In a rollback, the daemon of this

@@ -44,7 +44,7 @@
   vars:
     raftpi_units_now: >-
       {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + ['strip', 'notify'])
-      + raftpi_unit_differences | rejectattr('is_on') }}
+      + raftpi_unit_differences | rejectattr('is_on') | rejectattr('service', 'equalto', 'notify') }}
 
 - name: Note that a new board is complete
   ansible.builtin.set_fact:

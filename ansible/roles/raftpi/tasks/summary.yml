@@ -1,10 +1,17 @@
 ---
 - name: Get the status of the cluster
   ansible.builtin.command: "{{ raftpi_status_command }}"
-  register: raftpi_status
+  register: raftpi_last_status
   check_mode: false
   changed_when: false
   failed_when: false
+  when: >-
+    not raftpi_is_survey_valid | default(false) or raftpi_verb != ""
+    or not (raftpi_initial_status.stdout | raftpi_health(raftpi_own_member.id)).is_in_order
+
+- name: Keep the first status if nothing was restarted
+  ansible.builtin.set_fact:
+    raftpi_status: "{{ raftpi_initial_status if raftpi_last_status is skipped else raftpi_last_status }}"
 
 - name: Get the state of the LED service
   ansible.builtin.command: systemctl show --property ActiveState,NRestarts raftpi-led # noqa: command-instead-of-module

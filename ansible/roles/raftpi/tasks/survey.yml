@@ -2,7 +2,7 @@
 - name: Collect information about the board
   ansible.builtin.script:
     cmd: >-
-      survey.py {{ raftpi_release }} {{ 'web' if raftpi_web | bool else '' }} {{ 'lamp' if raftpi_lamp | bool else '' }}
+      survey.py {{ raftpi_release }} {{ raftpi_status_timeout_s | quote }} {{ 'web' if raftpi_web | bool else '' }} {{ 'lamp' if raftpi_lamp | bool else '' }}
       {{ 'lgpio' if raftpi_lamp | bool and raftpi_pin_factory == 'lgpio' else '' }}
     executable: /usr/bin/python3
   register: raftpi_survey_run
@@ -11,7 +11,8 @@
 
 - name: Save the information
   ansible.builtin.set_fact:
-    raftpi_survey: "{{ raftpi_survey_run.stdout_lines | last | from_json }}"
+    raftpi_survey: "{{ (raftpi_survey_run.stdout_lines | last | from_json).survey }}"
+    raftpi_initial_status: "{{ (raftpi_survey_run.stdout_lines | last | from_json).status }}"
     raftpi_is_survey_valid: true
 
 # The summary repeats this, but a timing that is too fast may end the run before it.
@@ -24,14 +25,6 @@
 - name: Check that a new board keeps its data on a disk
   ansible.builtin.include_tasks: check_data_medium.yml
   when: raftpi_release != 'none' and not raftpi_survey.has_data and not raftpi_allow_data_in_memory | bool
-
-- name: Get the status of the cluster
-  ansible.builtin.command: "{{ raftpi_status_command }}"
-  register: raftpi_initial_status
-  changed_when: false
-  failed_when: false
-  check_mode: false
-  when: raftpi_survey.is_installed
 
 - name: Save the public keys of the board
   ansible.builtin.set_fact:
