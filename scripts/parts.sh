@@ -2,9 +2,9 @@
 # Run targets of the Makefile in turn, and print the time of each. Go on after a failure, and fail
 # at the end.
 #
-#   scripts/parts.sh TARGET[+TARGET]...
+#   scripts/parts.sh TARGET[+TARGET...]...
 #
-# Two targets with + between them run side by side. The output of the second is shown afterwards.
+# Targets with + between them run side by side. Only the output of the first is shown at once.
 set -eu
 
 scratch=$(mktemp -d)
@@ -24,17 +24,19 @@ run() {
     row "$1" $result "$start_s" | tee -a "$scratch/table"
 }
 
-first_start_s=$(date +%s)
-for part in "$@"; do
-    case $part in
+run_all() {
+    case $1 in
         *+*)
             # A pipeline, because Ctrl-C does not reach a job in the background.
-            run "${part#*+}" >"$scratch/output" 2>&1 | run "${part%+*}"
-            cat "$scratch/output"
+            run_all "${1#*+}" >"$scratch/$1" 2>&1 | run "${1%%+*}"
+            cat "$scratch/$1"
             ;;
-        *) run "$part" ;;
+        *) run "$1" ;;
     esac
-done
+}
+
+first_start_s=$(date +%s)
+for part in "$@"; do run_all "$part"; done
 
 echo '== times'
 cat "$scratch/table"
