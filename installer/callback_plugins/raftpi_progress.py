@@ -74,7 +74,10 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             return
         self._print(f"FAILED on {result.host.name}: {result.task.name}")
         items = [one for one in result.result.get("results", []) if isinstance(one, dict)]
-        for one in [result.result, *(item for item in items if item.get("failed"))]:
+        for one in [
+            result.result,
+            *(item for item in items if item.get("failed") or item.get("rc")),
+        ]:
             texts = [_indented(one[field]) for field in FAILURE_FIELDS if one.get(field)]
             self._print("\n".join(texts))
 

@@ -112,6 +112,7 @@ def fail_and_return(owner: Owner, log: Path) -> None:
     assert requests(log, "GET") == []
 
     bench.cut_power([second])
+    wait_until(lambda: last.attempt(RAFTPI, "status", "--check").returncode == 4, "it is down", 60)
     (text,) = messages(bench, log)
     assert text.startswith("The cluster is down.")
 

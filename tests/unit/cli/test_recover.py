@@ -205,6 +205,8 @@ def test_of_a_damaged_directory_the_readable_part_is_used(
     found = json.loads(out)
     [directory] = found["directories"]
     assert directory["keys"] == key_count
+    own_names = [one[directory["replica_id"]] for one in directory["voter_sets"]]
+    assert own_names == ["pi1"] * bool(key_count)
     assert "fails its checksum" in directory["damage"]
     assert "there is no" in found["unreadable"][str(tmp_path / "nothing")]
     assert (found["best"] is not None, code) == ((True, 0) if key_count else (False, 12))

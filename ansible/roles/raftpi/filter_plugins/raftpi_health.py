@@ -44,7 +44,13 @@ def update_order(hosts, hostvars):
         # There are no variables yet when Ansible only checks the syntax.
         variables = hostvars.get(host, {})
         node = _find(nodes(_seen(variables)), int(variables.get("raftpi_id", 0)))
-        return (_is_healthy(node), node.get("role") == "leader")
+        # With a damaged raftpi.toml, a board has no status although its daemon may work.
+        unit = variables.get("raftpi_survey", {}).get("units", {}).get("raftpi.service", {})
+        return (
+            unit.get("ActiveState") == "active",
+            _is_healthy(node),
+            node.get("role") == "leader",
+        )
 
     return sorted(hosts, key=rank)
 
