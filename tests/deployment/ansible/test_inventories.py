@@ -3,6 +3,7 @@
 import codecs
 import json
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
@@ -28,7 +29,7 @@ raftpi:
 def run_render(ansible: Run, inventory: Path) -> tuple[int, str]:
     """Render the templates on this computer. Return the exit code and everything printed."""
     wheel = inventory.with_name("raftpi-9.9-py3-none-any.whl")
-    wheel.write_bytes(b"")
+    ZipFile(wheel, "w").close()
     given = {
         "directory": str(inventory.parent),
         "role_directory": str(ROLE),
@@ -84,6 +85,7 @@ def test_single_values_and_similar_names_are_understood(ansible: Run, tmp_path: 
 @pytest.mark.parametrize("is_strict", [False, True])
 def test_people_without_an_account_are_reported(ansible, tmp_path, is_strict):
     given = {"raftpi_people": "root, no-such-user", "raftpi_strict": is_strict}
+    given["raftpi_survey"] = {"people": []}
     printed = run_tasks(ansible, tmp_path, "check_people", **given)
     assert "pi2 has no account for no-such-user." in printed
     assert ("msg: continues" not in printed) == is_strict

@@ -263,6 +263,7 @@ def test_a_key_in_both_files_gets_the_role_of_the_inventory(ansible: Run, tmp_pa
     found = board(KEY, clients=[SENSOR], has_file=True, is_by_hand=True)
     given = {
         "raftpi_survey": found,
+        "raftpi_is_survey_valid": False,
         "raftpi_surveys": {"pi1": found, "pi2": found},
         "raftpi_all_rights": NOTHING,
         "raftpi_listed_clients": [KEY],

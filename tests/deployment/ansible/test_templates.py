@@ -3,6 +3,7 @@
 import json
 import re
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
@@ -23,7 +24,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.limit_s(600)]
 def rendered(ansible: Run, tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("rendered")
     wheel = directory / "raftpi-9.9-py3-none-any.whl"
-    wheel.write_bytes(b"")
+    ZipFile(wheel, "w").close()
     done = render(ansible, directory, all_files=True, raftpi_wheel=str(wheel))
     assert done == 0
     return directory
@@ -113,7 +114,7 @@ def test_a_missing_wheel_is_reported_with_the_command_to_build_it(
 
 def test_an_insecure_network_needs_no_keys(ansible: Run, tmp_path: Path) -> None:
     wheel = tmp_path / "raftpi-9.9-py3-none-any.whl"
-    wheel.write_bytes(b"")
+    ZipFile(wheel, "w").close()
     assert render(ansible, tmp_path, raftpi_wheel=str(wheel), raftpi_insecure_network=True) == 0
     config = load_config(str(tmp_path / "pi4-raftpi.toml"))
     assert config.security.insecure_network
@@ -124,7 +125,7 @@ def test_a_dashboard_for_the_network_needs_tokens(
     ansible: Run, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     wheel = tmp_path / "raftpi-9.9-py3-none-any.whl"
-    wheel.write_bytes(b"")
+    ZipFile(wheel, "w").close()
     given = {
         "raftpi_wheel": str(wheel),
         "raftpi_web": True,
@@ -172,7 +173,7 @@ def test_new_settings_are_written_only_when_a_release_that_knows_them_is_selecte
         (tmp_path / name).write_text("")
     (tmp_path / "hosts.yml").write_text(json.dumps({"raftpi": {"hosts": hosts}}))
     wheel = tmp_path / "raftpi-9.9-py3-none-any.whl"
-    wheel.write_bytes(b"")
+    ZipFile(wheel, "w").close()
     given = {"role_directory": str(ROLE), "raftpi_wheel": str(wheel), "raftpi_has_strip": True}
     given["raftpi_new_command"] = f"sh {tmp_path}/current never {{{{ new_code }}}}"
     done = ansible(
@@ -193,7 +194,7 @@ def test_both_files_keep_the_old_address_of_a_board_until_its_restart(ansible, t
         "raftpi_known_nodes": {"online": [1, 2, 3], "members": [1, 2, 3]},
         "raftpi_awaits_restart": True,
     }
-    Path(given["raftpi_wheel"]).touch()
+    ZipFile(given["raftpi_wheel"], "w").close()
     assert render(ansible, tmp_path, **given) == 0
     for name in ("raftpi.toml", "trusted.toml"):
         assert old["client"] in (tmp_path / f"pi4-{name}").read_text(), name
