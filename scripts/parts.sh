@@ -2,9 +2,9 @@
 # Run targets of the Makefile in turn, and print the time of each. Go on after a failure, and fail
 # at the end.
 #
-#   scripts/parts.sh TARGET[+TARGET...]...
+#   scripts/parts.sh TARGET[+TARGET]...
 #
-# Targets with + between them run side by side. Only the output of the first is shown at once.
+# Two targets with + between them run side by side. The output of the second is shown afterwards.
 set -eu
 
 scratch=$(mktemp -d)
@@ -24,19 +24,17 @@ run() {
     row "$1" $result "$start_s" | tee -a "$scratch/table"
 }
 
-run_all() {
-    case $1 in
+first_start_s=$(date +%s)
+for part in "$@"; do
+    case $part in
         *+*)
             # A pipeline, because Ctrl-C does not reach a job in the background.
-            run_all "${1#*+}" >"$scratch/$1" 2>&1 | run "${1%%+*}"
-            cat "$scratch/$1"
+            run "${part#*+}" >"$scratch/output" 2>&1 | run "${part%+*}"
+            cat "$scratch/output"
             ;;
-        *) run "$1" ;;
+        *) run "$part" ;;
     esac
-}
-
-first_start_s=$(date +%s)
-for part in "$@"; do run_all "$part"; done
+done
 
 echo '== times'
 cat "$scratch/table"
