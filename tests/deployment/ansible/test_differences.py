@@ -66,8 +66,8 @@ def test_the_target_of_a_link_keeps_its_owner(tmp_path):
 @pytest.mark.parametrize(("old", "new"), [("id", "ie"), ('a"', '~"'), ("public", "#")])
 def test_damaged_keys_are_not_copied_to_other_boards(tmp_path, old, new):
     path, text = tmp_path / "trusted.toml", f'[[node]]\nid = 1\npublic = "{"a" * 40}"'
-    path.write_text(text)
-    assert survey.trusted(path)
+    path.write_text(f'{text}\n[[client]]\nname = "anna"\npublic = "short"')
+    assert survey.trusted(path) == {"node": [{"id": 1, "public": "a" * 40}], "client": []}
     path.write_text(text.replace(old, new))
     assert survey.trusted(path) is None
 

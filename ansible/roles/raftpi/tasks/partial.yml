@@ -23,11 +23,19 @@
   ansible.builtin.import_tasks: install_rights.yml
 
 - name: Change only the clients among the keys
-  when: raftpi_survey.trusted is truthy
+  when: not raftpi_insecure_network | bool
   block:
+    - name: Check that the board knows the keys of the others
+      ansible.builtin.assert:
+        that: raftpi_survey.trusted is truthy
+        fail_msg: >-
+          /etc/raftpi/trusted.toml on {{ inventory_hostname }} is missing or damaged, so its client keys were not changed.
+          To write it again while a board is off: make boards-site
+        quiet: true
+
     - name: Keep the keys and addresses of the boards
       ansible.builtin.set_fact:
-        raftpi_member_tables: "{{ raftpi_survey.settings.member }}"
+        raftpi_member_tables: "{{ raftpi_survey.settings.member | default([]) }}"
         raftpi_trusted_keys:
           nodes: "{{ raftpi_survey.trusted.node }}"
           clients: >-
