@@ -163,7 +163,7 @@ class FakeNode:
             self._router.setsockopt_string(zmq.CURVE_SECRETKEY, cluster.keys[node_id].secret)
         # Keeps the port after `stop`. Otherwise a node of another test could answer there.
         reserved = cluster.ports.enter_context(socket.socket())
-        reserved.bind(("127.0.0.1", 0))
+        reserved.bind(("", 0))  # some tests use it on a second address; this socket never listens
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._router.bind(f"tcp://127.0.0.1:{reserved.getsockname()[1]}")
         self.endpoint = self._router.getsockopt_string(zmq.LAST_ENDPOINT)
