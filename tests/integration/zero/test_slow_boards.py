@@ -16,6 +16,7 @@ from raftpi.client.io import shared_context
 from raftpi.command import Get, pack_query, unpack_listing
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.fsck.held_state import read_held_state
+from raftpi.raft.state import Limits
 from raftpi.storage.real_disk import RealDisk
 from tests.integration.cluster.acknowledged import AcknowledgedWrites
 from tests.integration.zero.board import STALL_TEXT
@@ -123,6 +124,8 @@ class Scenario:
         # Half of the files are written twice, so that the log grows enough for a snapshot.
         for number in range(self.size.file_count * 3 // 2):
             self.store({b"file/%d" % (number % self.size.file_count): random.randbytes(FILE_BYTES)})
+            if number == Limits().trailing_bytes // FILE_BYTES + 1:
+                self.cut_index = self.admin.put("mark", "")
         # These come last, so that a start finds them in the log and must apply each key again.
         for room in range(1, self.size.transaction_count):
             self.store_room(room)
@@ -151,6 +154,15 @@ class Scenario:
                 self.admin.change_members("replace", board, timeout_s=5)
             return False
 
+        # A node keeps some of the log before its snapshot, and any of the others may lead.
+        def are_logs_cut():
+            snapshots = [self.cluster.home(one).glob("data/snapshots/*.snap") for one in BOARDS]
+            if all(any(int(p.stem) >= self.cut_index for p in paths) for paths in snapshots):
+                return True
+            self.store({b"file/0": random.randbytes(FILE_BYTES)})
+            return False
+
+        self.wait(are_logs_cut, "no board has the beginning of the log")
         self.cluster.switch_off(board)
         self.cluster.insert_new_card(board)
         self.cluster.switch_on(board)
