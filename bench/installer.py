@@ -2,7 +2,7 @@
 
     python -m bench.installer
 
-Both install the same virtual boards in turn. The owner's key has a passphrase, and sudo a password.
+Both install the same virtual boards in turn. sudo needs a password, and SSH is connected already.
 """
 
 import statistics
