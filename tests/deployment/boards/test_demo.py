@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
 
 @pytest.mark.usefixtures("leader")
+@pytest.mark.soak
 def test_the_demo_is_short_and_true(cluster) -> None:
     command = (
         f"env PYTHONPATH={ROOT} {sys.executable} -m tests.deployment.boards.bench {{action}} {{id}}"

@@ -83,6 +83,7 @@ def test_the_led_of_a_frozen_daemon_is_red_until_the_watchdog_restarts_it(
     assert row.is_within_limit
 
 
+@pytest.mark.soak
 def test_a_daemon_returns_after_an_injected_crash(cluster: BoardCluster, leader: int) -> None:
     board = cluster.board(leader)
     before = main_pid(board, DAEMON)

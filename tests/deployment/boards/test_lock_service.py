@@ -80,6 +80,7 @@ def test_a_stop_ends_all_processes_and_another_board_continues(
     assert wait_for_holder(cluster, without=holder) != holder
 
 
+@pytest.mark.soak
 def test_another_board_continues_when_the_command_is_killed(
     cluster: BoardCluster, holder: int
 ) -> None:
@@ -92,6 +93,7 @@ def test_another_board_continues_when_the_command_is_killed(
     assert wait_for_holder(cluster) != holder
 
 
+@pytest.mark.soak
 def test_another_board_continues_when_the_power_is_cut(cluster: BoardCluster, holder: int) -> None:
     cluster.bench.cut_power([cluster.board(holder)])
     assert wait_for_holder(cluster, without=holder) != holder

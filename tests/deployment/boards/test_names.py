@@ -14,7 +14,7 @@ WRITE_COUNT = 400
 
 @pytest.mark.root
 @pytest.mark.boards
-@pytest.mark.slow
+@pytest.mark.soak
 def test_writes_continue_when_the_name_of_an_unplugged_board_vanishes(
     cluster: BoardCluster, leader: int
 ) -> None:

@@ -152,6 +152,7 @@ def test_the_gateway_answers_a_pod_by_the_name_of_the_service(trial):
             assert request("GET", host, "read") == "hello"
 
 
+@pytest.mark.soak
 def test_prometheus_scrapes_the_pods_and_an_alert_fires_while_one_is_gone(trial):
     alert, token = "RaftpiQuorumAtRisk", trial.secrets[f"{NAME}-tokens"]["read"]
     with (
@@ -218,7 +219,11 @@ def test_a_rolling_update_replaces_all_pods(trial):
 
 @pytest.mark.parametrize(
     ("before", "after", "tool"),
-    [(3, 5, "helm"), (5, 3, "kubectl"), (3, 5, "helm"), (5, 1, "helm"), (1, 3, "helm")],
+    [
+        (3, 5, "helm"),
+        (5, 3, "kubectl"),
+        *(pytest.param(*step, "helm", marks=pytest.mark.soak) for step in ((3, 5), (5, 1), (1, 3))),
+    ],
 )
 def test_members_follow_the_replicas_and_no_other_pod_restarts(trial, before, after, tool):
     with trial.step(f"{before} -> {after} with {tool}", CHANGE_S, replicas=before) as release:
@@ -286,7 +291,7 @@ def test_new_keys_of_all_nodes_reach_the_pods_and_the_running_writer(trial):
         assert "Succeeded" in release.run("helm", "test", RELEASE)
 
 
-@pytest.mark.parametrize("count", [2, 3])
+@pytest.mark.parametrize("count", [pytest.param(2, marks=pytest.mark.soak), 3])
 def test_a_majority_of_the_pods_is_deleted(trial, count):
     with trial.step(f"{count} of 3 pods deleted", RETURN_S) as release:
         leader = release.leader()["name"]
@@ -294,6 +299,7 @@ def test_a_majority_of_the_pods_is_deleted(trial, count):
         release.wait_until_whole(3, without=delete(release, pods))
 
 
+@pytest.mark.soak
 def test_scaling_to_zero_and_back_keeps_the_members(trial):
     with trial.step("scaled to 0 and back", RETURN_S) as release:
         replicas = [node["replica_id"] for node in release.statuses()]
@@ -303,7 +309,8 @@ def test_scaling_to_zero_and_back_keeps_the_members(trial):
         assert [node["replica_id"] for node in release.wait_until_whole(3)] == replicas
 
 
-def test_no_confirmed_write_was_lost(trial):
+@pytest.mark.parametrize("after", ["CI", pytest.param("soak", marks=pytest.mark.soak)])
+def test_no_confirmed_write_was_lost(trial, after):
     with trial.reported():
         start_us = now_us()
         count = trial.writer.assert_nothing_lost()

@@ -71,6 +71,7 @@ def gateway_writes(pods):
 
 @pytest.mark.slow
 @pytest.mark.limit_s(120)
+@pytest.mark.soak
 def test_nodes_gateway_and_an_open_client_take_over_new_keys(pods):
     def program_writes():
         with suppress(RaftpiError):

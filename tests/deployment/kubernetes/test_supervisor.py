@@ -122,6 +122,7 @@ def test_the_members_follow_the_replicas_and_old_volumes_join_again(pods):
     assert keys(pods) == [b"a", b"b"]
 
 
+@pytest.mark.soak
 def test_a_pod_waits_for_its_removal_and_one_that_was_off_joins_again(pods):
     found(pods, 3)
     pods.stop(1, 2)
@@ -138,6 +139,7 @@ def test_a_pod_waits_for_its_removal_and_one_that_was_off_joins_again(pods):
     assert copies(pods, 3) == ["set-aside-1"]
 
 
+@pytest.mark.soak
 def test_without_the_api_daemons_start_and_stop_and_no_member_changes(pods):
     found(pods, 3)
     pods.api.answers.clear()

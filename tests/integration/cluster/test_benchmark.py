@@ -109,6 +109,7 @@ def test_after_a_failure_the_next_row_has_a_new_cluster(monkeypatch) -> None:
 
 
 @pytest.mark.root
+@pytest.mark.soak
 def test_the_rows_on_wifi_use_the_simulated_links() -> None:
     [found] = compare({"raftpi": Raftpi}, {"card": ["scans-wifi", "catch-up"]}, 1, 1, math.inf)
     scans, catch_up = (row["raftpi"] for row in found["card"].values())

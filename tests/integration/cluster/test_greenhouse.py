@@ -113,13 +113,8 @@ def term_of(cluster: LocalCluster) -> int:
 
 @pytest.mark.alone
 @pytest.mark.limit_s(0)
-@pytest.mark.parametrize(
-    "seconds",
-    [
-        pytest.param(3 * FAULT_EVERY_S, id="short", marks=pytest.mark.slow),
-        pytest.param(SOAK_S, id="long", marks=pytest.mark.soak),
-    ],
-)
+@pytest.mark.soak
+@pytest.mark.parametrize("seconds", [SOAK_S])
 def test_one_board_heats_and_the_next_one_continues_in_time(
     three: LocalCluster,
     greenhouse: Greenhouse,

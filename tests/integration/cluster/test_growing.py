@@ -142,6 +142,7 @@ def writing(cluster):
             writer.join()
 
 
+@pytest.mark.soak
 def test_clients_follow_a_cluster_that_grows_and_shrinks(cluster, caplog):
     mount_trust(cluster)
     with writing(cluster) as go_on:

@@ -18,7 +18,7 @@ from tests.support.waiting import wait_until
 PROGRAM = ROOT / "examples/job_queue/jobs.py"
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_four_workers_run_each_job_once_while_leaders_are_killed(three, tmp_path) -> None:
     environment = os.environ | {"RAFTPI_ENDPOINTS": ",".join(three.endpoints())}
     outputs = [tmp_path / f"worker{number}" for number in range(4)]

@@ -18,6 +18,7 @@ NETWORK = "tbf rate 50mbit burst 128kb latency 500ms"
 
 @pytest.mark.slow
 @pytest.mark.root
+@pytest.mark.soak
 def test_the_largest_values_cause_no_election_on_a_slow_network(tmp_path: Path) -> None:
     setup = f"ip link set lo up && tc qdisc add dev lo root {NETWORK}"
     program = f'{setup} && exec "$0" -m {__name__} "$1"'

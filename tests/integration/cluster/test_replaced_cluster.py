@@ -40,7 +40,7 @@ def test_old_boards_with_keys_stop_beside_the_new_cluster(tmp_path: Path) -> Non
         cluster.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_boards_that_were_all_restored_say_so_and_become_one_again(tmp_path: Path) -> None:
     cluster = GuardedCluster(tmp_path)
     backup = tmp_path / "backup.gz"

@@ -44,6 +44,7 @@ def test_the_screen_shows_a_failover_and_stops_no_node(steady):
 
 @pytest.mark.slow
 @pytest.mark.alone
+@pytest.mark.soak
 def test_a_move_by_priority_is_no_failover(make_cluster):
     cluster = make_cluster(3)
     prefer(cluster, 3)

@@ -135,6 +135,7 @@ def test_the_algorithm_has_no_floats_but_the_random_number(modules):
         ("log.py", "tuple(taken)", "(*taken,)", "raftpi/raft/log.py:"),
     ],
 )
+@pytest.mark.soak
 def test_a_change_that_only_cpython_runs_well_is_noticed(
     micropython, tmp_path, file, old, new, symptom
 ):

@@ -168,6 +168,7 @@ def test_odd_keys_stay_data_in_both_directions(home, paho):
     assert bridge.output().count(WAITING) == 1  # the broker has never closed the connection
 
 
+@pytest.mark.soak
 def test_topics_follow_a_restart_of_the_broker_and_an_overflowed_history(home):
     home.broker.start()
     home.client.transaction([Put(key=b"home/%d" % n, value=b"1") for n in range(1000)])
@@ -340,6 +341,7 @@ def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):
     assert home.keys() == {b"home/a": b"in time"}
 
 
+@pytest.mark.soak
 def test_home_assistant_sees_a_killed_leader_and_a_lost_majority(home):
     home.broker.start()
     home.bridge(ttl_s=4)

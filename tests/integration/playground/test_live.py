@@ -579,6 +579,7 @@ def test_a_failure_of_the_worker_is_told(
 
 
 @pytest.mark.parametrize(("size", "scheme"), [(STAGE, "dark"), (STAGE, "light"), (PHONE, "dark")])
+@pytest.mark.soak
 def test_a_lesson_fits_on_stages_and_phones(
     live: LivePage, size: dict[str, int], scheme: str
 ) -> None:

@@ -151,6 +151,7 @@ def test_without_a_majority_nobody_leads(visit: Visit) -> None:
     expect_healthy(page)
 
 
+@pytest.mark.soak
 def test_a_second_window_takes_over_a_node_and_is_closed(visit: Visit) -> None:
     visitor = visit()
     first = visitor.page

@@ -225,6 +225,7 @@ def test_texts_of_users_stay_texts(open_page: Callable[..., Page]) -> None:
 
 
 @pytest.mark.parametrize("display", DISPLAYS)
+@pytest.mark.soak
 def test_it_fits_on_stages_and_phones(
     open_page: Callable[..., Page], tmp_path: Path, display: str
 ) -> None:

@@ -63,7 +63,9 @@ def test_soak_goes_on_after_a_failure_and_passes_its_size_on(run):
 @pytest.mark.slow
 def test_each_soak_test_on_boards_is_in_one_part_of_service(run):
     commands = run(MAKE, "--dry-run", *results(run(MAKE, "service"))).stdout
-    collected = run(sys.executable, "-m", "pytest", "--co", "-q", "-m", "soak and boards")
+    collected = run(
+        sys.executable, "-m", "pytest", "--co", "-q", "-m", "soak and boards", "tests/deployment"
+    )
     assert collected.returncode == 0, collected.stdout
     files = set(re.findall(r"^(\S+\.py)::", collected.stdout, re.MULTILINE))
-    assert sorted(re.findall(r"pytest -m soak +(\S+)", commands)) == sorted(files)
+    assert sorted(re.findall(r"tests/\S+\.py", commands)) == sorted(files)

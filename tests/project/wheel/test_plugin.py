@@ -10,6 +10,7 @@ from tests.project.wheel.built import pip, run
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.soak
 def test_the_lines_of_the_manual_pass(wheel: Path, fresh: Path, tmp_path: Path) -> None:
     # The pytest of Debian 12.
     pip("-q", "install", wheel, "pytest==7.2.1", python=fresh)

@@ -41,6 +41,7 @@ def test_the_same_sources_create_the_same_wheel(tree: Path, wheel: Path, tmp_pat
     assert build(tree, tmp_path).read_bytes() == wheel.read_bytes()
 
 
+@pytest.mark.soak
 def test_a_source_distribution_creates_the_same_wheel(
     tree: Path, wheel: Path, fresh: Path, tmp_path: Path
 ) -> None:
@@ -51,6 +52,7 @@ def test_a_source_distribution_creates_the_same_wheel(
     assert package_in(build(source, tmp_path / "wheel")) == package_in(wheel)
 
 
+@pytest.mark.soak
 def test_an_editable_installation_uses_the_sources(tree: Path, fresh: Path) -> None:
     run([fresh, "-m", "pip", "-q", "install", "--no-deps", "--editable", tree])
     output = run([fresh, "-c", "import raftpi; print(raftpi.__file__)"], cwd="/")

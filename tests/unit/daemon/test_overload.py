@@ -51,6 +51,7 @@ PI_4_FACTOR = 4
         pytest.param("watches", ZERO_FACTOR, marks=SOAK),
     ],
 )
+@pytest.mark.soak
 def test_ten_times_the_load_slows_the_cluster_but_does_not_stop_it(tmp_path, name, leader_factor):
     load, results, waiting_counts = overload.LOADS[name], [], []
 

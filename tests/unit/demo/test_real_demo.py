@@ -113,6 +113,7 @@ def read_url(url: str) -> bytes:
         return b""
 
 
+@pytest.mark.soak
 def test_without_a_quorum_a_write_fails(home: Path) -> None:
     output = piped(home, "SET a 1\nkill 1\nkill 2\nSET a 2\nrestart 1\nSET a 3\n")
     assert "⏳ Pending…" in output
@@ -140,6 +141,7 @@ def test_other_numbers_of_nodes(home: Path, count: int) -> None:
     assert f"/{count} acks) @ index" in output
 
 
+@pytest.mark.soak
 def test_a_given_directory_is_kept_and_used_again(home: Path) -> None:
     directory = str(home / "kept")
     piped(home, "SET a 1\n", "--dir", directory)

@@ -94,6 +94,7 @@ def shown(space: StateSpace, cluster: ClusterState) -> tuple[object, ...]:
         ("lose last write", DOUBTS),
     ],
 )
+@pytest.mark.soak
 def test_dropping_messages_hides_no_state(intervention: str, rules: Rules) -> None:
     setting = Setting(interventions=ELECTION | {intervention: 1}, rules=rules, lost=HEARTBEATS)
     everything = states_reached(replace(setting, forgets_messages=False))
