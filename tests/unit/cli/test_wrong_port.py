@@ -78,6 +78,7 @@ def test_only_silent_endpoints_that_the_user_typed_are_examined(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setattr("raftpi.cli.wrong_port.explain", lambda problem, endpoints: "examined")
+    monkeypatch.setattr("raftpi.transport.diagnosis.missing_network", lambda endpoints: None)
     if not is_typed:
         cluster = connection.ClusterEndpoints(nodes=(), complete=True)
         monkeypatch.setattr(connection, "find", lambda arguments: cluster)
