@@ -145,6 +145,7 @@ With --json, each line has all changes of one revision."""
 WATCH_EXAMPLE = """\
 raftpi watch room/
   raftpi watch --after 57 --json
+  raftpi watch hosts --file /etc/hosts.lan --reload 'systemctl reload dnsmasq'
   raftpi watch --exact heating --exec 'logger "now $RAFTPI_CHANGED_VALUE"'"""
 EXEC = """\
 run COMMAND in a shell for each change instead of printing it. RAFTPI_CHANGE has what happened, and
@@ -171,6 +172,18 @@ def add_watch(commands: Commands) -> None:
         "(default: only new changes)",
     )
     watch.add_argument("--exec", dest="program", metavar="COMMAND", help=EXEC)
+    file = watch.add_section("a file that follows a key")
+    file.add_argument("--file", help="keep FILE equal to the value of the key PREFIX")
+    file.add_argument(
+        "--check",
+        metavar="COMMAND",
+        help='a shell command that must accept the new file, which is "$1"',
+    )
+    file.add_argument(
+        "--reload",
+        metavar="COMMAND",
+        help="a shell command to run after each change, until it succeeds",
+    )
 
 
 COMMANDS = {

@@ -34,15 +34,31 @@ def watch(arguments: "Namespace") -> int:
     """Print changes, or run a program for each, until Ctrl-C or the reader of our output ends."""
     if arguments.exact and not arguments.prefix:
         raise UsageError("--exact needs a key")
-    if arguments.program is None:
+    if arguments.file is None and (arguments.check, arguments.reload) != (None, None):
+        raise UsageError("--check and --reload need --file")
+    if arguments.program is None and arguments.file is None:
         return _watch(arguments, None)
     try:
-        with ended_by_first_signal(), Guard() as guard:
-            return _watch(arguments, guard)
+        with ended_by_first_signal():
+            if arguments.file is not None:
+                return _follow(arguments)
+            with Guard() as guard:
+                return _watch(arguments, guard)
     except Ended as ended:
         if ended.number == signal.SIGINT:
             raise
         return end_by_signal(ended.number)
+
+
+def _follow(arguments: "Namespace") -> int:
+    from raftpi.cli.followed_file import FollowedFile
+
+    if not arguments.prefix or arguments.program is not None or arguments.after or arguments.json:
+        raise UsageError("--file needs a key, and cannot be used with --exec, --after or --json")
+    file = FollowedFile(arguments.file, arguments.check, arguments.reload)
+    with connect(arguments) as client:
+        file.follow(client, os.fsencode(arguments.prefix))
+    return 0
 
 
 def _watch(arguments: "Namespace", guard: Guard | None) -> int:
@@ -116,6 +132,11 @@ def _run(guard: Guard, program: str, revision: int, change: "KeyChange | None") 
         for name, data in (("KEY", change.key), ("VALUE", change.value)):
             if data is not None and len(data) < VARIABLE_BYTES and b"\0" not in data:
                 variables[f"{VARIABLES}D_{name}"] = os.fsdecode(data)
+            elif data is not None:
+                print_note(
+                    f"{VARIABLES}D_{name} is not set for {shown(change.key)}: it would be too long "
+                    "or have a zero byte. Read standard input, or use --file"
+                )
     inherited = {name: text for name, text in os.environ.items() if not name.startswith(VARIABLES)}
     line = f"{json_line(document)}\n"
     code = guard.run(["/bin/sh", "-c", program], inherited | variables, line, STOP_US)

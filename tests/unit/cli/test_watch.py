@@ -17,6 +17,10 @@ from tests.unit.cli.conftest import Run
 PUT = KeyChange(key=b"room/a", value=b"two\nlines", revision=57)
 DELETED = KeyChange(key=b"room/b", value=None, revision=57)
 EXPIRED = KeyChange(key=b"room/\xff", value=None, revision=58, is_expired=True)
+TOO_LONG = (
+    "raftpi: RAFTPI_CHANGED_VALUE is not set for long: it would be too long or have a zero byte. "
+    "Read standard input, or use --file\n"
+)
 
 
 def event(revision: int, *changes: KeyChange, **flags: bool) -> SimpleNamespace:
@@ -93,7 +97,7 @@ def test_a_program_runs_for_each_change_and_its_failure_is_told(
     assert run("watch", "--exec", script) == (
         0,
         "",
-        "raftpi: the program ended with exit code 1 for: 57 delete room/b\n",
+        "raftpi: the program ended with exit code 1 for: 57 delete room/b\n" + TOO_LONG,
     )
     assert variables.read_text().splitlines() == [
         "put 57 room/a two lines",
@@ -111,7 +115,7 @@ def test_a_program_runs_for_each_change_and_its_failure_is_told(
 
 def test_a_program_need_not_read_its_input(client: FakeClient, run: Run) -> None:
     client.events = [event(59, KeyChange(key=b"long", value=b"x" * 200_000, revision=59))] * 3
-    assert run("watch", "--exec", "exec true") == (0, "", "")
+    assert run("watch", "--exec", "exec true") == (0, "", 3 * TOO_LONG)
 
 
 def test_an_error_is_reported_like_any_other(client: FakeClient, run: Run) -> None:
