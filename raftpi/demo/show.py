@@ -23,6 +23,7 @@ def run_show(
     ending = threading.Event()
     session = ShowSession(client, key, ending)
     with closing(session.monitor), ended_by_signals(ending), _writing(session, ending):
+        threading.Thread(target=session.follow_holders, daemon=True).start()
         if screen:
             from raftpi.demo.screen import ShowScreen
 

@@ -37,7 +37,9 @@ class Check:
         config: Config,
         settings_path: Path,
         survey: Callable[[], Sequence[NodeStatus | Offline]],
+        entry_problems: Callable[[], list[Problem]] = list,
     ) -> None:
+        self._entry_problems = entry_problems
         self.sent: list[str] = []
         self._config, self._survey = config, survey
         self._state = load_state(config, now_s()[0])
@@ -90,7 +92,9 @@ class Check:
         open_ids = recurrence.step(present, now_s()[0])
         recurring = recurrence.problems(name)
         damage = self._state.release.problems(name, now_s()[0])
-        self._own_problems = [*installation_problems(self._config), *damage, *recurring]
+        has_leader = any(isinstance(one, NodeStatus) and one.leader for one in found)
+        entries = self._entry_problems() if has_leader else []
+        self._own_problems = [*installation_problems(self._config), *damage, *entries, *recurring]
         # A board that has restarted learns from the others that what it has told is not over.
         forgotten = set(self._state.schedule.last.problems) - open_ids
         recurring += [one for one in problems if one.kind == RECURRING and one.subject in forgotten]

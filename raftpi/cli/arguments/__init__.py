@@ -29,7 +29,7 @@ GROUPS = {
         "txn": "keys_values",
         "watch": "keys_values",
     },
-    "locks": {"lock": "locks", "locks": "locks"},
+    "locks": {"lock": "locks", "locks": "locks", "once": "locks", "one-board": "board"},
     "try it on this computer": {"demo": "this_computer", "cluster": "this_computer"},
     "look at a cluster": {
         "status": "cluster",

@@ -74,6 +74,38 @@ def add_notify(commands: Commands) -> None:
     mode.add_argument("--validate", metavar="FILE", help="only check this notify.toml")
 
 
+def add_one_board(commands: Commands) -> None:
+    text = "keep a unit, an address or a job on one board at a time"
+    actions = commands.add_parser("one-board", help=text, description=text).add_commands(
+        "actions", "ACTION"
+    )
+
+    def action(name: str, text: str, words: str = "") -> Parser:
+        example = f"sudo raftpi one-board {name} {words}".rstrip()
+        return bare_command(actions, name, text, example, f"raftpi.cli.commands.one_board:{name}")
+
+    apply = action("apply", "install the entries of a file on this board", "one-board.toml")
+    apply.add_argument(
+        "file", metavar="FILE", nargs="?", help="default: /etc/raftpi/one-board.toml"
+    )
+    apply.add_argument(
+        "--until",
+        choices=("guards", "standbys"),
+        help="guards: start nothing yet. standbys: after an upgrade, do not restart a holder yet",
+    )
+    apply.add_argument(
+        "--drop", action="store_true", help="stop and disable entries that FILE no longer has"
+    )
+    apply.add_argument("--dry-run", action="store_true", help="only print what would be done")
+    action("remove", "stop, disable and drop all entries on this board")
+    for parser in (
+        action("trigger", "run a job now", "photo-backup"),
+        action("run", "hold an entry, or wait for it (started by systemd)", "name-server"),
+    ):
+        parser.add_argument("name", metavar="NAME", help="an entry of one-board.toml")
+        add_board_config(parser)
+
+
 def add_doctor(commands: Commands) -> None:
     text = "check this board and its settings, and suggest improvements"
     doctor = bare_command(
@@ -111,6 +143,7 @@ COMMANDS = {
     "led": add_led,
     "strip": add_strip,
     "notify": add_notify,
+    "one-board": add_one_board,
     "doctor": add_doctor,
     "ready": add_ready,
 }

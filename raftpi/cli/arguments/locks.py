@@ -2,6 +2,7 @@
 
 from raftpi.cli.parser import (
     Commands,
+    Parser,
     add_cluster_options,
     add_timeout,
     bare_command,
@@ -23,28 +24,62 @@ COMMAND ends, so do the processes that it leaves behind.
 COMMAND can read the token of the lock in RAFTPI_LOCK_TOKEN. It grows with
 every holder.
 
+A short job would run on one board after the other. Use `raftpi once` for it.
+
 exit codes: that of COMMAND; 5 the lock was lost, 4 another program holds it
 (with --wait), 126 COMMAND cannot be run, 127 it does not exist"""
 LOCK_EXAMPLE = """\
 raftpi lock heater python3 heater.py
-  raftpi lock --wait 0 backup ./backup.sh --all"""
+  raftpi once --calendar 03:00 backup ./backup.sh --all"""
+ONCE = """\
+Run COMMAND unless it has succeeded on any board since the last time of
+--calendar. Start this on every board, from a timer or cron: at that time, and
+now and then in between, for a run that was missed or has failed.
+
+While another board runs COMMAND, this waits, and takes over if it fails. There
+are three attempts for each time. COMMAND is ended as with `raftpi lock`.
+
+exit codes: that of COMMAND; 0 also if it has run already, 1 also if no attempt
+is left, 3 or 4 no majority, 5 the lock was lost"""
+ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
+
+
+def _add_program(parser: Parser, what: str, ttl_s: float) -> None:
+    parser.takes_program = True
+    parser.add_argument("name", metavar="NAME", help=f"the name of the {what}")
+    parser.add_argument(
+        "program", metavar="COMMAND", nargs="+", help="the program and its arguments"
+    )
+    parser.add_argument(
+        "--ttl",
+        type=seconds,
+        default=ttl_s,
+        metavar="SECONDS",
+        help=f"how long the lock stays taken after this board has failed (default: {ttl_s:g}). "
+        "The cluster may choose a longer time",
+    )
+
+
+def add_once(commands: Commands) -> None:
+    text = "run a job once for each due time, on any board"
+    once = bare_command(commands, "once", text, ONCE_EXAMPLE, "raftpi.cli.commands.lock:once")
+    once.description = ONCE
+    _add_program(once, "job", 60.0)
+    once.add_argument(
+        "--calendar",
+        required=True,
+        metavar="TIMES",
+        help="local times as for a timer of systemd, like 03:00, 'Mon 15:00' or hourly",
+    )
+    add_cluster_options(once)
+    add_timeout(once)
 
 
 def add_lock(commands: Commands) -> None:
     text = "run a program while holding a lock: on one board only"
     lock = bare_command(commands, "lock", text, LOCK_EXAMPLE, "raftpi.cli.commands.lock:lock")
-    lock.takes_program = True
     lock.description = LOCK
-    lock.add_argument("name", metavar="NAME", help="the name of the lock")
-    lock.add_argument("program", metavar="COMMAND", nargs="+", help="the program and its arguments")
-    lock.add_argument(
-        "--ttl",
-        type=seconds,
-        default=10.0,
-        metavar="SECONDS",
-        help="how long the lock stays taken after this board has failed (default: 10). The cluster "
-        "may choose a longer time",
-    )
+    _add_program(lock, "lock", 10.0)
     lock.add_argument(
         "--wait",
         type=seconds_or_0,
@@ -79,4 +114,4 @@ def add_locks(commands: Commands) -> None:
     )
 
 
-COMMANDS = {"lock": add_lock, "locks": add_locks}
+COMMANDS = {"lock": add_lock, "locks": add_locks, "once": add_once}

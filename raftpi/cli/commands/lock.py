@@ -1,9 +1,11 @@
-"""The commands `lock` and `locks`."""
+"""The commands `lock`, `once` and `locks`."""
 
 import os
 import socket
+import sys
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,11 +27,21 @@ RESERVE_PERCENT, STOP_PERCENT = 5, 20
 # As `env` and shells do.
 NOT_FOUND = 127
 
+ANONYMOUS = "another program"
 HEAD = ("NAME", "HELD BY", "TOKEN", "WAITING")
 
 
 def lock(arguments: "Namespace") -> int:
     """Run a program while the lock is held. Return the program's exit code."""
+    return _with_guard(arguments, _run_with_lock)
+
+
+def once(arguments: "Namespace") -> int:
+    """Run a program if it is due. Return its exit code, or 0 if it has run already."""
+    return _with_guard(arguments, _run_once)
+
+
+def _with_guard(arguments: "Namespace", run: "Callable[[Namespace, Guard], int]") -> int:
     from shutil import which
 
     if not arguments.name:
@@ -43,15 +55,16 @@ def lock(arguments: "Namespace") -> int:
         return NOT_FOUND
     try:
         # A signal while we wait makes us leave the queue for the lock.
-        with Guard() as guard, ended_by_signals(), connect(arguments) as client:
-            code = _run_with_lock(client, arguments, guard)
+        with Guard() as guard, ended_by_signals():
+            code = run(arguments, guard)
     except Ended as ended:
         code = -ended.number
     return end_by_signal(-code) if code < 0 else code
 
 
-def _run_with_lock(client: "Client", arguments: "Namespace", guard: Guard) -> int:
+def _run_with_lock(arguments: "Namespace", guard: Guard) -> int:
     """Return the exit code, or a negative number if a signal has ended the program."""
+    from raftpi.cli import standby
     from raftpi.system.systemd import open_notifier
 
     name = os.fsencode(arguments.name)
@@ -61,14 +74,41 @@ def _run_with_lock(client: "Client", arguments: "Namespace", guard: Guard) -> in
         print_note(reason)
         notifier.set_status(reason)
 
+    def name_holder(value: bytes) -> None:
+        notifier.set_status(_waiting_text(name, shown(value) or ANONYMOUS))
+
+    if standby.is_service():
+        standby.report_ready(notifier)
     value = socket.gethostname() if arguments.value is None else arguments.value
-    held = client.lock(name, arguments.ttl, value=os.fsencode(value), wait_s=arguments.wait)
-    _acquire(client, held, tell, arguments.wait)
-    try:
-        notifier.set_status(f"holds the lock {shown(name)}")
-        return _run_program(held, arguments.program, guard)
-    finally:
-        held.release()
+    with connect(arguments) as client:
+        held = client.lock(name, arguments.ttl, value=os.fsencode(value), wait_s=arguments.wait)
+        following = standby.following_holder(client, name, name_holder)
+        with following if notifier.is_supervised else nullcontext():
+            _acquire(client, held, tell, arguments.wait)
+        try:
+            notifier.set_status(f"holds the lock {shown(name)}")
+            return _run_program(held, arguments.program, guard)
+        finally:
+            held.release()
+
+
+def _run_once(arguments: "Namespace", guard: Guard) -> int:
+    from raftpi.one_board import PREFIX, calendar, job
+
+    job.new_run(arguments.calendar)  # refuses a wrong one
+    calendar.wait_for_clock()
+    board = socket.gethostname()
+    with connect(arguments) as client:
+        held = client.lock(PREFIX + arguments.name, arguments.ttl, value=board)
+        attempt = partial(_run_program, held, arguments.program, guard)
+        code = job.run_if_due(client, held, arguments.calendar, board, attempt)
+    if code is None and sys.stderr.isatty():  # cron would send it as a mail
+        print_note(f"{arguments.name} has run already; see `raftpi get {held.name_text}`")
+    return code or 0
+
+
+def _waiting_text(name: bytes, holder: str) -> str:
+    return f"waits for the lock {shown(name)}, which {holder} holds"
 
 
 def _acquire(
@@ -84,7 +124,7 @@ def _acquire(
                 if pause:
                     tell(f"waits for the lock {name}: {pause}")
                 elif holder:
-                    tell(f"waits for the lock {name}, which {holder} holds")
+                    tell(_waiting_text(held.name, holder))
             held.acquire()
         except LockTaken as error:
             pause = _pause(client)
@@ -108,7 +148,7 @@ def _holder(client: "Client", name: bytes) -> str:
     with suppress(Refused):  # the request for the lock will be refused with a better reason
         for state in client.locks(name):
             if state.name == name and state.token:
-                return shown(state.value) or "another program"
+                return shown(state.value) or ANONYMOUS
     return ""
 
 

@@ -3,6 +3,7 @@
 import fcntl
 import os
 from argparse import Namespace
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -15,11 +16,13 @@ from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import Config, load_config
 from raftpi.config.report_file import SERVICE_RUNTIME, report_path, settings_path
 from raftpi.errors import ConfigurationError, RaftpiError
+from raftpi.health.problem import Problem
 from raftpi.health.replicas import Comparison
 from raftpi.notify.check import Check
 from raftpi.notify.delivery import failures, send_heartbeat, send_message
 from raftpi.notify.settings import check_private, read_settings
 from raftpi.notify.state import tested_path
+from raftpi.one_board import FILE_NAME
 from raftpi.system.durable_file import replace_file
 
 LAST_VALID = Path(f"{SERVICE_RUNTIME}-notify/last-valid.toml")
@@ -56,7 +59,8 @@ def notify(arguments: Namespace) -> int:
     lock_path.parent.mkdir(exist_ok=True)
     with lock_path.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        check = Check(config, settings, lambda: survey(cluster(), None))
+        entries = partial(_entry_problems, cluster, config, settings.with_name(FILE_NAME))
+        check = Check(config, settings, lambda: survey(cluster(), None), entries)
         report = check.run(lambda: _compare(cluster()))
     for text in check.sent:
         print_line(text)
@@ -76,6 +80,18 @@ def _load(path: str, is_board: bool) -> tuple[Config, str]:
         if not (is_board and os.geteuid() and os.access(LAST_VALID, os.R_OK)):
             raise
         return load_config(str(LAST_VALID)), str(LAST_VALID)
+
+
+def _entry_problems(
+    find: Callable[[], ClusterEndpoints], config: Config, path: Path
+) -> list[Problem]:
+    if not path.exists():
+        return []
+    from raftpi.one_board.problems import entry_problems
+
+    cluster = find()
+    with open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key) as client:
+        return entry_problems(client, config, path)
 
 
 def _compare(cluster: ClusterEndpoints) -> Comparison:

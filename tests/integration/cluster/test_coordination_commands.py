@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -13,6 +14,7 @@ from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.programs import need
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -29,7 +31,6 @@ Start = Callable[..., "subprocess.Popen[str]"]
 def start(three: LocalCluster, tmp_path: Path) -> Iterator[Start]:
     """Start commands for the cluster, and end them after the test."""
     started: list[subprocess.Popen[str]] = []
-    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
 
     def run(*words: str) -> "subprocess.Popen[str]":
         process = subprocess.Popen(
@@ -37,7 +38,7 @@ def start(three: LocalCluster, tmp_path: Path) -> Iterator[Start]:
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-            env=environment,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
         )
         started.append(process)
         return process
@@ -148,3 +149,35 @@ def test_a_watch_has_every_change_once_while_nodes_fail(three: LocalCluster, sta
         watch.send_signal(signal.SIGINT)
         assert watch.communicate() == ("", "")
         assert watch.returncode == 130
+
+
+def test_a_standby_under_systemd_survives_a_reload_and_names_each_holder(
+    three, start, lock, monkeypatch
+):
+    first = lock("300s")
+    assert line(first) == "runs"
+    second = start("lock", "--value", "second", "heater", "sleep", "600")
+    wait_for_queue(three, 1)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("")
+        systemd.settimeout(30)
+        monkeypatch.delenv("SYSTEMD_EXEC_PID", raising=False)
+        monkeypatch.setenv("NOTIFY_SOCKET", "@" + systemd.getsockname()[1:].decode())
+        standby, messages = lock("300s"), iter(lambda: systemd.recv(200), None)
+        assert next(messages) == b"READY=1"
+        wait_for_queue(three, 2)
+        standby.send_signal(signal.SIGHUP)
+        first.terminate()
+        assert b"STATUS=waits for the lock heater, which second holds" in messages
+        second.terminate()
+        assert line(standby) == "runs"
+
+
+def test_of_three_boards_one_runs_a_job(start):
+    need("systemd-analyze", package="systemd")
+    boards = [start("once", "--calendar", "2199-01-01", "backup", "echo", "ran") for _ in range(3)]
+    assert sorted((one.wait(), one.stdout.read()) for one in boards) == [
+        (0, ""),
+        (0, ""),
+        (0, "ran\n"),
+    ]

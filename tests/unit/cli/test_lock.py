@@ -133,9 +133,11 @@ def test_systemctl_status_shows_who_holds_the_lock(
     client.lock_states = [HELD]
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(str(tmp_path / "notify"))
+        monkeypatch.delenv("SYSTEMD_EXEC_PID", raising=False)
         monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))
         run("lock", "heater", "true")
-        assert [systemd.recv(100) for _ in range(2)] == [
+        assert [systemd.recv(100) for _ in range(3)] == [
+            b"READY=1",
             b"STATUS=waits for the lock heater, which pi2 holds",
             b"STATUS=holds the lock heater",
         ]

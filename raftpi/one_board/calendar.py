@@ -1,0 +1,56 @@
+"""Due times, as a clock on the wall shows them: texts like "2026-03-29 02:30:00", without a zone.
+
+So a time that daylight saving skips has passed afterwards, and one that it repeats comes once.
+"""
+
+import os
+import re
+import subprocess
+import time
+
+from raftpi.errors import UsageError
+from raftpi.system import clock
+
+NEVER = "never"  # sorts after all times
+# A board without internet never gets the time, and must run its jobs too.
+CLOCK_WAIT_US, CLOCK_POLL_S = 300_000_000, 5.0
+_ZONE = re.compile(r"\S\s+[A-Za-z]\S*$")
+
+
+def wall_s() -> int:
+    """Return the seconds since 1970, by this board's clock."""
+    return int(time.time())  # noqa: TID251  # the owner has asked for a time of day
+
+
+def local_time(at_s: float) -> str:
+    """Return the local time at these seconds since 1970."""
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
+
+
+def next_time(calendar: str, after: str) -> str:
+    """Return the next time of a calendar of systemd.time(7), or NEVER. Raises UsageError."""
+    if _ZONE.search(calendar.strip()):
+        raise UsageError(f"write the calendar {calendar!r} like 'Mon 15:00', and without a zone")
+    printed = _output("systemd-analyze", "calendar", f"--base-time={after}", "--", calendar)
+    if printed is None:
+        raise UsageError("a calendar needs the program systemd-analyze")
+    found = re.search(r"Next elapse: (?:\w+ )?([\d-]+ [\d:]+|never)", printed)
+    if found and not re.search(r"\d\.\d", calendar):  # it prints no fractions of seconds
+        return found[1]
+    raise UsageError(f"{calendar!r} is no calendar: write 03:00, 'Mon 15:00', hourly or '*:0/15'")
+
+
+def wait_for_clock() -> None:
+    """After a boot, wait a while for the time from the network. A Pi starts with an old one."""
+    question = ("timedatectl", "show", "--property=NTPSynchronized", "--value")
+    while clock.now_us() < CLOCK_WAIT_US and _output(*question) == "no\n":
+        time.sleep(CLOCK_POLL_S)
+
+
+def _output(*words: str) -> str | None:
+    environment = {"PATH": os.environ.get("PATH", os.defpath), "TZ": "UTC"}
+    try:
+        done = subprocess.run(words, capture_output=True, text=True, check=False, env=environment)
+    except FileNotFoundError:
+        return None
+    return done.stdout

@@ -1,0 +1,148 @@
+"""The entries of one-board.toml, which are those of raftpi_one_board in the inventory."""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from raftpi.errors import ConfigurationError, UsageError
+from raftpi.formats.toml_file import read_toml
+from raftpi.formats.units import parse_duration_s
+
+NAME = re.compile(r"\w[\w.-]{0,63}(@\w[\w.-]{0,63})?", re.ASCII)
+# Without these, a standby could no longer be reached or repaired.
+NEEDED_EVERYWHERE = re.compile(
+    r"raftpi(-(led|web|strip|backup|notify|wifi|holder@.*|fence@.*))?"
+    r"|sshd?|dbus|NetworkManager|wpa_supplicant|avahi-daemon|systemd-[^@]*"
+)
+OTHER_UNIT_TYPES = (".socket", ".timer", ".path", ".target", ".mount")
+LONGEST_TIME_S = 3600
+
+
+class Entry(NamedTuple):
+    """`unit` is "" for an address alone. Without `boards`, every member may have the entry."""
+
+    name: str
+    unit: str = ""
+    address: str = ""
+    check: str = ""
+    calendar: str = ""
+    boards: tuple[str, ...] = ()
+    start_s: float = 60.0
+    stop_s: float = 10.0
+
+    def is_for(self, board: str) -> bool:
+        """Return whether the member with this name may have the entry."""
+        return not self.boards or board in self.boards
+
+
+def read_entries(path: Path) -> list[Entry]:
+    """Return the entries in a file. Raises ConfigurationError."""
+    try:
+        return parse_entries(read_toml(path))
+    except OSError as error:
+        raise ConfigurationError(f"cannot read {path}: {error.strerror}") from error
+    except (ValueError, RecursionError) as error:
+        raise ConfigurationError(f"{path} is not TOML in UTF-8: {error}") from error
+
+
+def parse_entries(document: object) -> list[Entry]:
+    """Return the entries, from their settings by name. Raises ConfigurationError."""
+    if not isinstance(document, Mapping):
+        raise ConfigurationError("write each entry as a name with its settings, like heater: {}")
+    entries: list[Entry] = []
+    for name, settings in document.items():
+        try:
+            entry = _entry(str(name).removesuffix(".service"), {} if settings is None else settings)
+        except ValueError as error:
+            raise ConfigurationError(f"the entry {name!r}: {error}") from error
+        for other in entries:
+            if entry.name == other.name or "" != entry.address == other.address:
+                raise ConfigurationError(
+                    f"the entry {name!r} has the name or address of {other.name}"
+                )
+        entries.append(entry)
+    return entries
+
+
+def check_boards(entries: Sequence[Entry], members: Sequence[str]) -> None:
+    """Raise ConfigurationError if an entry names a board that is not among `members`."""
+    for entry in entries:
+        for board in sorted(set(entry.boards) - set(members)):
+            raise ConfigurationError(
+                f"the entry {entry.name!r}: there is no board {board!r}, only {', '.join(members)}"
+            )
+
+
+def _entry(name: str, settings: object) -> Entry:
+    if name in _SETTINGS and not isinstance(settings, Mapping):
+        raise ValueError("this is a setting, so it belongs below the name of an entry")
+    if not NAME.fullmatch(name) or name.endswith(OTHER_UNIT_TYPES):
+        raise ValueError("the name must be that of a service, like mosquitto")
+    if not isinstance(settings, Mapping):
+        raise ValueError("write its settings as NAME: VALUE, or {} for none")  # noqa: TRY004
+    values = {}
+    for key, value in settings.items():
+        if key not in _SETTINGS:
+            raise ValueError(f"there is no setting {key!r}, only {', '.join(_SETTINGS)}")
+        try:
+            values[key] = _SETTINGS[key](value)
+        except (ValueError, UsageError) as error:
+            raise ValueError(f"{key}: {error}") from error
+    entry = Entry(name, f"{name}.service" if values.pop("unit", True) else "", **values)
+    if entry.unit and NEEDED_EVERYWHERE.fullmatch(name):
+        raise ValueError("every board needs this unit")
+    if not entry.unit and (not entry.address or values.keys() & {"calendar", "start_s", "stop_s"}):
+        raise ValueError("without a unit it needs an address, and has no calendar or times")
+    if entry.calendar and values.keys() & {"address", "check", "start_s"}:
+        raise ValueError("with a calendar it is a job, which has no address, check or start_s")
+    return entry
+
+
+def _text(value: object) -> str:
+    # YAML reads 13:00 as the number 780.
+    if not isinstance(value, str) or not value.strip() or "\0" in value:
+        raise ValueError("write a text in quotes")
+    return value.strip()
+
+
+def _truth(value: object) -> bool:
+    if str(value).lower() not in ("true", "false"):
+        raise ValueError("write false for an address alone. A unit has the name of its entry")
+    return str(value).lower() == "true"
+
+
+def _address(value: object) -> str:
+    try:
+        # Users of keepalived add the length of the subnet, which the routes tell us.
+        address = IPv4Address(re.sub(r"/\d\d?$", "", _text(value)))
+    except ValueError:
+        raise ValueError(f"write an IPv4 address like 192.168.1.50, not {value!r}") from None
+    if address.is_loopback or address.is_multicast or address.is_unspecified or address.is_reserved:
+        raise ValueError(f"a board cannot have {address}")
+    return str(address)
+
+
+def _boards(value: object) -> tuple[str, ...]:
+    names = value.replace(",", " ").split() if isinstance(value, str) else value
+    if not isinstance(names, list) or not names:
+        raise ValueError("name at least one board, like [pi1, pi2]")
+    return tuple(sorted(set(map(str, names))))
+
+
+def _seconds(value: object) -> float:
+    if not 1 <= (seconds := parse_duration_s(str(value))) <= LONGEST_TIME_S:
+        raise ValueError(f"write 1 to {LONGEST_TIME_S} seconds")
+    return seconds
+
+
+_SETTINGS: dict[str, Callable[[object], Any]] = {
+    "address": _address,
+    "check": _text,
+    "calendar": lambda value: " ".join(_text(value).split()),
+    "boards": _boards,
+    "unit": _truth,
+    "start_s": _seconds,
+    "stop_s": _seconds,
+}

@@ -1,0 +1,21 @@
+"""Where the entries run, for people."""
+
+from typing import TYPE_CHECKING
+
+from raftpi.one_board import PREFIX
+
+if TYPE_CHECKING:
+    from raftpi.client import Client
+
+
+def holders(client: "Client") -> dict[str, str]:
+    """Return the board of each entry that has one. Raises what `Client.locks` does."""
+    return {
+        _printable(lock.name[len(PREFIX) :]): _printable(lock.value)
+        for lock in client.locks(PREFIX)
+        if lock.token
+    }
+
+
+def _printable(data: bytes) -> str:
+    return "".join(one if one.isprintable() else "?" for one in data.decode(errors="replace"))

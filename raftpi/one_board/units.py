@@ -1,0 +1,185 @@
+"""The systemd units of an entry: the holder, the fence, a job's timer, and the unit's guard."""
+
+import subprocess
+import zlib
+from pathlib import Path
+
+from raftpi.errors import RaftpiError
+from raftpi.one_board.entries import Entry
+
+DIRECTORY = Path("/etc/systemd/system")
+# It is read after override.conf, which could reset the conditions.
+GUARD_NAME = "zz-raftpi-one-board.conf"
+# Tells the holders of one release from those of another.
+RELEASE = f"RAFTPI_RELEASE={zlib.crc32(bytes(Path(__file__).parent)):08x}"
+
+_GUARD = """\
+[Unit]
+# Nothing starts this unit on a standby, and nobody gets an error for trying.
+ConditionPathExists={flag}
+
+[Service]
+# After a failure, the next board has its turn.
+Restart=no
+"""
+_FENCE = """\
+[Unit]
+Description=Permission for {name} to run on this board
+# It is ordered after neither of them, because one stop would then wait for the other.
+BindsTo={holder}
+PropagatesStopTo={unit}
+StartLimitIntervalSec=0
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+# Only the holder creates this file, so no other start or restart of this unit succeeds.
+ExecStart=mv {flag}.next {flag}
+# The unit's own timeout would apply to each step of its stop anew.
+ExecStop=-sh -c 'rm -f {flag}; exec systemctl stop {unit}'
+TimeoutStopSec={stop_s}
+TimeoutStopFailureMode=kill
+ExecStopPost=-sh -c 'rm -f {flag}; exec systemctl kill --signal=KILL {unit}'
+StandardError=null
+Slice=system.slice
+CPUWeight=1000
+"""
+_HOLDER = """\
+[Unit]
+Description={name}, on one board only
+# So at a shutdown it can still release its lock.
+After=raftpi.service network.target dbus.service
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+NotifyAccess=main
+ExecStart=/usr/local/bin/raftpi one-board run {name}
+Environment=MALLOC_ARENA_MAX=1 RES_OPTIONS=timeout:1 {release}
+RuntimeDirectory=raftpi-one-board/{name}
+KillMode=mixed
+TimeoutStopSec={stop_s}s 30s
+LimitCORE=0
+Slice=system.slice
+OOMScoreAdjust=-500
+NoNewPrivileges=yes
+CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_SETUID CAP_SETGID CAP_KILL
+SupplementaryGroups=raftpi
+ProtectSystem=full
+ProtectHome=read-only
+"""
+_OF_AN_ADDRESS = "ExecStopPost=-ip -4 address flush to {address}/32 deprecated\n"
+_OF_A_SERVICE = """\
+CPUWeight=1000
+# For a standby that hangs. On the holder, a timer of the kernel comes first.
+WatchdogSec={stop_s}s 60s
+WatchdogSignal=SIGKILL
+Restart=always
+RestartSec=5s
+RestartSteps=5
+RestartMaxDelaySec=1min
+
+[Install]
+WantedBy=multi-user.target
+"""
+_OF_A_JOB = "LogLevelMax=notice\nSyslogLevel=notice\n"
+_TIMER = """\
+[Unit]
+Description=Look whether {name} is due
+
+[Timer]
+OnCalendar={calendar}
+# For a run that was missed or has failed. A look writes nothing.
+OnActiveSec=1s
+OnUnitInactiveSec=15min
+AccuracySec=1s
+
+[Install]
+WantedBy=timers.target
+"""
+
+
+class Units:
+    """The units and files of the entry `name`. Its unit may run while `flag` exists."""
+
+    def __init__(self, name: str) -> None:
+        self.holder = f"raftpi-holder@{name}.service"
+        self.timer = f"raftpi-holder@{name}.timer"
+        self.fence = f"raftpi-fence@{name}.service"
+        self.guard = f"{name}.service.d/{GUARD_NAME}"
+        self.flag = Path("/run/raftpi-one-board", name, "held")
+
+    def installed(self) -> dict[str, str]:
+        """Return the texts of the files that exist, by their paths in `DIRECTORY`."""
+        paths = {one: DIRECTORY / one for one in (self.timer, self.holder, self.fence, self.guard)}
+        return {n: path.read_text(errors="replace") for n, path in paths.items() if path.exists()}
+
+
+def installed_names() -> set[str]:
+    """Return the names of the entries of which this board has any file."""
+    units = [*DIRECTORY.glob("raftpi-holder@?*.*"), *DIRECTORY.glob("raftpi-fence@?*.*")]
+    guards = DIRECTORY.glob(f"*.service.d/{GUARD_NAME}")
+    return {path.stem.partition("@")[2] for path in units if path.is_file()} | {
+        path.parent.name.removesuffix(".service.d") for path in guards
+    }
+
+
+def wanted_files(entry: Entry, board: str) -> dict[str, str]:
+    """Return what `Units.installed` should return on this board."""
+    units, texts = Units(entry.name), {}
+    if entry.unit:
+        texts[units.guard] = _GUARD + "RemainAfterExit=no\n" * bool(entry.calendar)
+    if entry.is_for(board):
+        kind = _OF_A_JOB if entry.calendar else _OF_A_SERVICE
+        texts[units.holder] = _HOLDER + _OF_AN_ADDRESS * bool(entry.address) + kind
+        if entry.unit:
+            texts[units.fence] = _FENCE
+        if entry.calendar:
+            texts[units.timer] = _TIMER
+    values = {**vars(units), **entry._asdict(), "release": RELEASE}
+    return {name: _head(entry) + text.format_map(values) for name, text in texts.items()}
+
+
+def is_installed(entry: Entry, board: str) -> bool:
+    """Return whether the files were written for these settings, perhaps by another release."""
+    found = Units(entry.name).installed()
+    is_complete = found.keys() == wanted_files(entry, board).keys()
+    return is_complete and all(text.startswith(_head(entry)) for text in found.values())
+
+
+def _head(entry: Entry) -> str:
+    # Without the defaults, so that a release can add a setting.
+    given = {k: v for k, v in entry._asdict().items() if v != Entry._field_defaults.get(k)}
+    checksum = zlib.crc32(ascii(sorted(given.items())).encode())
+    return f"# Written by `raftpi one-board apply`, for the settings {checksum:08x}.\n"
+
+
+def systemctl(*words: str, may_fail: bool = False) -> str:
+    """Run systemctl, and return its output. Raises RaftpiError and OSError."""
+    done = subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False)
+    if done.returncode and not may_fail:
+        raise RaftpiError(f"`systemctl {' '.join(words)}` has failed: {done.stderr.strip()}")
+    return done.stdout
+
+
+def properties(unit: str, *names: str) -> list[str]:
+    """Return these properties of a unit. Raises what `systemctl` does."""
+    lines = systemctl("show", f"--property={','.join(names)}", unit).splitlines()
+    found = dict(line.partition("=")[::2] for line in lines)
+    return [found.get(name, "") for name in names]
+
+
+def is_stopped(unit: str) -> bool:
+    """Return whether a unit has stopped, and no process of it is left."""
+    state, group = properties(unit, "ActiveState", "ControlGroup")
+    return state in ("inactive", "failed") and not group
+
+
+def misnamed(unit: str) -> str:
+    """Return why a guard for this name would miss the real service, or ""."""
+    name, parts, *needed = properties(unit, "Id", "ConsistsOf", "Wants", "Requires")
+    # systemd starts what a unit wants even if the unit's own condition fails.
+    for part in sorted(set(parts.split()) & set(" ".join(needed).split())):
+        if part.endswith(".service"):
+            return f"{unit} starts {part} on every board. Make that the entry"
+    return "" if name == unit else f"{unit} is another name of {name}. Make that the entry"

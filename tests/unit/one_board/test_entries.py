@@ -1,0 +1,76 @@
+"""Entries as people write them into the inventory, on their way to a board."""
+
+import runpy
+import tomllib
+
+import pytest
+import yaml
+
+from raftpi.errors import ConfigurationError
+from raftpi.one_board import units
+from raftpi.one_board.entries import Entry, parse_entries
+from tests import ROOT
+
+AS_TOML = runpy.run_path(ROOT / "ansible/roles/raftpi/filter_plugins/raftpi_variables.py")[
+    "as_toml"
+]
+
+
+def on_the_board(text):
+    return parse_entries(tomllib.loads(AS_TOML(yaml.safe_load(text))))
+
+
+@pytest.mark.parametrize(
+    ("text", "settings"),
+    [
+        ("a.service:", {}),
+        ("a: {boards: 'pi2, pi1', stop_s: 2min}", {"boards": ("pi1", "pi2"), "stop_s": 120}),
+        ("a: {unit: no, address: 10.0.0.5/24}", {"unit": "", "address": "10.0.0.5"}),
+        ("a: {check: 'echo \"%i\" \\ 🔥'}", {"check": 'echo "%i" \\ 🔥'}),
+    ],
+)
+def test_usual_forms_are_understood(text, settings):
+    assert on_the_board(text) == [Entry("a", **{"unit": "a.service"} | settings)]
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("a: {calendar: 13:00}", "calendar: write a text in quotes"),
+        ("a:\naddress: 10.0.0.5", "belongs below the name"),
+        ("a: {adress: 10.0.0.5}", "no setting 'adress'"),
+        ("a: {address: 'fe80::1'}", "write an IPv4 address"),
+        ("a: {address: 10.0.0.5}\nb: {address: 10.0.0.5}", "name or address of a"),
+        ("a: {boards: []}", "at least one board"),
+        ("a: {stop_s: 0}", "1 to 3600"),
+        ("a: {unit: false}", "needs an address"),
+        ("a: {calendar: daily, check: x}", "it is a job"),
+        ("a.timer:", "that of a service"),
+        ("../a b:", "that of a service"),
+        ("ssh:", "every board needs"),
+    ],
+)
+def test_mistakes_are_named(text, said):
+    with pytest.raises(ConfigurationError, match=said):
+        on_the_board(text)
+
+
+def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
+    entry = Entry("a", "a.service", boards=("pi1",))
+    assert [*units.wanted_files(entry, "pi2")] == [units.Units("a").guard]
+
+
+@pytest.mark.parametrize(
+    ("shown", "said"),
+    [
+        ("Id=a.service\nConsistsOf=a.socket\nRequires=a.socket b.service", ""),
+        (
+            "Id=a.service\nConsistsOf=a@1.service\nWants=a@1.service",
+            "a.service starts a@1.service on every board",
+        ),
+        ("Id=b.service", "a.service is another name of b.service"),
+    ],
+)
+def test_a_name_that_stands_for_another_service_is_refused(monkeypatch, shown, said):
+    monkeypatch.setattr(units, "systemctl", lambda *_: shown)
+    assert units.misnamed("a.service").partition(". ")[0] == said
