@@ -50,6 +50,12 @@
         name: raftpi
         tasks_from: clean_up
 
+    - name: Set up your own services
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: own_services
+      when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
+
     - name: Print the result
       ansible.builtin.include_role:
         name: raftpi

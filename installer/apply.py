@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from installer import (
     access,
     checks,
+    entries,
     inventory,
     login,
     members,
@@ -110,11 +111,18 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     votes = plan.vote_steps(states) if request.can_agree or new_lines else []
     steps = ["Add to the inventory:", *yaml_text.indented(new_lines)] if new_lines else []
     steps += [*plan.steps(states), *votes]
+    dropped = entries.dropped(states)
+    steps += [
+        f"Stop and disable {name} on all boards: {entries.VARIABLE} no longer has it."
+        for name in dropped
+    ]
     steps = steps or ["Check all files and services, and change only what differs."]
     print("\n".join(["Plan:", *yaml_text.indented(steps, 4)]))
     _, removed = access.changes(states)
-    if new_lines or votes or (removed and request.can_agree):
+    if new_lines or votes or dropped or (removed and request.can_agree):
         request.confirm("Go on?")
+        if dropped:
+            session.ansible.variables = {**session.ansible.variables, "raftpi_drop_entries": "true"}
     elif plan.is_downgrade(states):
         session.confirm_downgrade()
 

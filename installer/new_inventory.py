@@ -7,6 +7,7 @@ from functools import partial
 from installer import (
     access,
     credentials,
+    entries,
     inventory,
     login,
     own_access,
@@ -58,6 +59,11 @@ def _rebuild_inventory(session: Session, states: Sequence[State]) -> None:
         replace_file(tokens, tokens_text.encode(), mode=0o600)
     text = inventory.text(hosts, source.clients, tokens.name if tokens_text else "")
     credentials.save(paths.DRAFT, text.encode())
+    try:
+        for variables in hosts.values():
+            entries.checked(variables)
+    except UsageError as error:
+        raise _stop_at_draft(str(error)) from error
 
     names = {variables["raftpi_id"]: name for name, variables in hosts.items()}
     boards = [replace(one.board, name=names[one.id]) for one in states if one.id]
@@ -70,6 +76,7 @@ def _rebuild_inventory(session: Session, states: Sequence[State]) -> None:
     for token in source.tokens:
         print("Token:", yaml_text.value({k: v for k, v in token.items() if k != "sha256"}))
     print("Check the addresses, clients, tokens and commands above: they come from the boards.")
+    print("The boards do not keep raftpi_own_tasks. If you had such a file, add it again yourself.")
     session.request.confirm("Use this inventory, and add a key and a token for this computer?")
     inventory.write(text)
     print(f"Wrote {paths.INVENTORY}.")

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from installer import (
     access,
+    entries,
     inventory,
     login,
     next_steps,
@@ -36,6 +37,8 @@ def run_playbook(session: Session) -> None:
         chosen = [one for one in boards if named in ("", one.name)]
         session.check_boards(staying, states, joining=chosen if request.playbook == "add" else [])
         if request.playbook in INSTALLING:
+            for state in states:
+                entries.checked(state.wanted.settings)
             _announce_releases(session, states)
     limit = _limit(named, listed) if request.playbook in ("stop", "start") else []
     shows_all = bool(request.options) or request.playbook == "demo"

@@ -1,5 +1,6 @@
 """The script that collects information about a board."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -165,3 +166,10 @@ def test_a_profile_of_another_device_is_no_fallback(monkeypatch, active, other, 
     printed = {"show": f"dhcp:{active}\nother:\n", "dhcp": f"{cable}\nauto", "other": cable + other}
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert set(survey.fallbacks().values()) == {is_fallback}
+
+
+def test_a_floating_address_is_not_taken_for_one_of_the_board(monkeypatch):
+    own, floating = {"local": "10.0.0.2", "prefixlen": 24}, {"local": "10.0.0.50", "prefixlen": 32}
+    links = [{"ifname": "eth0", "addr_info": [own, floating | {"deprecated": True}]}]
+    monkeypatch.setattr(survey, "output", lambda *_: json.dumps(links))
+    assert survey.interfaces(False)["eth0"]["addresses"] == ["10.0.0.2/24"]

@@ -372,7 +372,15 @@ def test_the_boards_store_each_variable_that_is_not_for_one_run():
     settings, for_one_run = (yaml.safe_load(text).keys() for text in (texts[0], "".join(texts[1:])))
     others = {name.removeprefix("raftpi_") for name in settings - RECORD["SETTINGS"]}
     overrides = {"restart_anyway", "allow_data_in_memory"}
-    assert others == {"wheel", "clients", "web_tokens", "strict", *overrides}
+    assert others == {
+        "wheel",
+        "clients",
+        "web_tokens",
+        "strict",
+        "own_tasks",
+        "drop_entries",
+        *overrides,
+    }
     assert for_one_run.isdisjoint(RECORD["SETTINGS"])
 
 
@@ -441,3 +449,18 @@ def test_a_slip_stops_nothing_but_the_run_does_not_end_well(run):
     assert (code, played) == (1, ["site"])
     assert "line 5: rafpi_web" in printed.partition("Left to do")[2]
     assert run(three(), "FORCE=1")[0] == 0
+
+
+@pytest.mark.parametrize(("answer", "played"), [(None, []), ("n", []), ("y", ["site"])])
+def test_an_entry_is_dropped_only_after_a_yes(run, answer, played):
+    wanted = {"settings": {"raftpi_one_board": {"pump.service": None}}}
+    result = run(three(texts={"entries": "heater = {}\npump = {}"}, wanted=wanted), answer=answer)
+    assert result[1] == played
+    assert re.findall(r"Stop and disable (\w+)", result[2]) == ["heater"]
+
+
+def test_a_wrong_entry_changes_no_board(run):
+    wanted = {"settings": {"raftpi_one_board": {"heater": {"boards": "pi1, pi7"}}}}
+    _, played, printed = run(three(wanted=wanted))
+    assert played == []
+    assert "there is no board 'pi7'" in printed

@@ -17,7 +17,7 @@ SETTINGS = tuple(
         "lamp lamp_settings pin_factory lamp_environment boot_lamp strip strip_settings",
         "web web_listen web_settings backup backup_keep notify_url notify_command heartbeat_url",
         "tune_network static_address gateway dns interface peer_port client_port status_port",
-        "watchdog watchdog_s keep_journal ready_timeout_s status_timeout_s",
+        "watchdog watchdog_s keep_journal ready_timeout_s status_timeout_s one_board",
     )
     for name in names.split()
 )

@@ -54,6 +54,7 @@ def wheel_features(wheel):
     - strip: the service for an LED strip
     - restore-lost: `raftpi restore` and `raftpi recover` accept any other board after --lost
     - notify: the command of raftpi-notify.timer
+    - one-board: the command for raftpi_one_board
     """
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()

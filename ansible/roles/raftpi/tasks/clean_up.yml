@@ -37,12 +37,8 @@
   vars:
     raftpi_units_now: "{{ raftpi_unit_differences | selectattr('service', 'equalto', 'notify') }}"
 
-# Otherwise the health check would show for two more minutes what is repaired. The run may go on
-# with a comparison of the replicas, and it reports its own failures.
 - name: Let the regular check see the repairs
-  ansible.builtin.shell: timeout 30 systemctl start raftpi-notify.service; timeout 10 systemctl reload raftpi.service
-  changed_when: false
-  failed_when: false
+  ansible.builtin.import_tasks: run_regular_check.yml
   when: raftpi_release_can_notify and not raftpi_is_new and raftpi_unit_differences + raftpi_survey.damaged_files != []
 
 - name: Start the strip

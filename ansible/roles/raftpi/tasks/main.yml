@@ -16,6 +16,10 @@
   ansible.builtin.import_tasks: check_feature_level.yml
   when: raftpi_release_level | int < raftpi_newest_level | int
 
+- name: Check your own services
+  ansible.builtin.include_tasks: check_own_services.yml
+  when: raftpi_has_entries or raftpi_own_tasks is truthy
+
 - name: Check the rights of keys and tokens
   ansible.builtin.import_tasks: check_rights.yml
 

@@ -47,6 +47,17 @@ PACKAGES = (
     "avahi-utils",
     "git",
 )
+# These are only downloaded, into a repository from which an owner's tasks can install them.
+REPOSITORY = "/srv/debs"
+DOWNLOAD = f"""\
+mkdir -p "$1{REPOSITORY}/partial" && cd "$1{REPOSITORY}" &&
+APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq -o Dir::Cache::Archives="$PWD" --download-only \
+    install mosquitto mosquitto-clients &&
+for file in *.deb; do
+    dpkg-deb --field $file
+    printf 'Filename: ./%s\\nSize: %s\\n' $file $(stat -c %s $file)
+    printf 'SHA256: %.64s\\n\\n' "$(sha256sum $file)"
+done > Packages"""
 EXCLUDED_PATHS = (
     "/usr/share/man/*",
     "/usr/share/doc/*",
@@ -111,7 +122,7 @@ def ensure() -> Path:
 
 def _recipe() -> str:
     parts = (SUITE, PACKAGES, EXCLUDED_PATHS, MASKED_UNITS, GROUPS, SETUP_VERSION, _public_key())
-    return hashlib.sha256(repr(parts).encode()).hexdigest() + "\n"
+    return hashlib.sha256(repr((*parts, DOWNLOAD)).encode()).hexdigest() + "\n"
 
 
 def _public_key() -> str:
@@ -128,7 +139,9 @@ def _ensure_key() -> None:
 def _bootstrap(target: Path) -> None:
     words = ["mmdebstrap", "--quiet", "--variant=minbase", f"--include={','.join(PACKAGES)}"]
     words += [f"--dpkgopt=path-exclude={pattern}" for pattern in EXCLUDED_PATHS]
-    done = attempt([*words, SUITE, str(target)], timeout_s=BUILD_LIMIT_S)
+    done = attempt(
+        [*words, f"--customize-hook={DOWNLOAD}", SUITE, str(target)], timeout_s=BUILD_LIMIT_S
+    )
     if done.returncode != 0:
         raise CommandFailed(
             f"mmdebstrap could not build the image of the boards:\n{done.stderr[-4000:]}"

@@ -1,0 +1,32 @@
+---
+- name: Check that the file with your own tasks exists
+  ansible.builtin.assert:
+    that: raftpi_own_tasks_path is file
+    fail_msg: "raftpi_own_tasks: there is no file {{ raftpi_own_tasks_path }}"
+    quiet: true
+  any_errors_fatal: true
+  when: raftpi_own_tasks is truthy
+
+# A mistake in its syntax ends the whole run, which must not happen while the services are stopped.
+- name: Read your own tasks without running them
+  ansible.builtin.include_tasks:
+    file: "{{ raftpi_own_tasks_path }}"
+    apply: { when: false }
+  when: raftpi_own_tasks is truthy
+
+- name: Check that the release can keep services on one board
+  ansible.builtin.assert:
+    that: "'one-board' in raftpi_release_features.features"
+    fail_msg: >-
+      Release {{ raftpi_release }} does not know raftpi_one_board. Delete that in the inventory, and run `make boards` with the
+      present release first, which stops and disables these units
+    quiet: true
+  any_errors_fatal: true
+  when: raftpi_has_entries
+
+- name: Check that all boards have the same entries
+  ansible.builtin.assert:
+    that: groups['raftpi'] | map('extract', hostvars) | map(attribute='raftpi_one_board', default={}) | map('raftpi_as_toml') | unique | length == 1
+    fail_msg: "raftpi_one_board must be the same for all boards, so put it below `vars`. To limit an entry, give it `boards: [pi1, pi2]`"
+    quiet: true
+  any_errors_fatal: true

@@ -1,0 +1,32 @@
+"""raftpi_one_board: find mistakes before a board is changed, and the entries that would end."""
+
+import tomllib
+from collections.abc import Sequence
+from contextlib import suppress
+
+from installer.state import State, Table
+from raftpi.errors import ConfigurationError, UsageError
+from raftpi.one_board.entries import Entry, check_boards, parse_entries
+
+VARIABLE = "raftpi_one_board"
+
+
+def checked(settings: Table, boards: Sequence[str] = ()) -> list[Entry]:
+    """Return the entries in a board's variables. Raises UsageError."""
+    try:
+        entries = parse_entries(settings.get(VARIABLE) or {})
+        if boards:
+            check_boards(entries, boards)
+    except ConfigurationError as error:
+        raise UsageError(f"{VARIABLE}: {error}.") from error
+    return entries
+
+
+def dropped(states: Sequence[State]) -> list[str]:
+    """Return the names that the boards have, but the inventory has not. Raises UsageError."""
+    boards, installed = [state.wanted.name for state in states], set[str]()
+    wanted = {one.name for state in states for one in checked(state.wanted.settings, boards)}
+    for state in states:
+        with suppress(ValueError, ConfigurationError):  # the board itself will refuse the drop
+            installed |= {one.name for one in parse_entries(tomllib.loads(state.text("entries")))}
+    return sorted(installed - wanted)

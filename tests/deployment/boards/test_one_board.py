@@ -1,0 +1,276 @@
+"""The manual's lines for services on one board, with Debian's mosquitto, under faults."""
+
+import json
+import re
+import signal
+import textwrap
+from contextlib import contextmanager
+
+import pytest
+import yaml
+
+from tests.deployment.boards.bench import home_network, layout
+from tests.deployment.boards.bench.shell import run
+from tests.deployment.boards.household import (
+    BOARDS,
+    LAPTOP,
+    MAKE_BOARDS,
+    addresses_of,
+    cable_pulled,
+    new_household,
+    wait_for_names,
+)
+from tests.deployment.boards.one_board import (
+    BROKER_TASKS,
+    ENTRIES,
+    HOLDER,
+    MOVE_LIMIT_S,
+    OTHER_TASKS,
+    Observer,
+    use_repository,
+)
+from tests.deployment.boards.second_week import RAFTPI
+from tests.deployment.boards.services import is_active, main_pid, send_signal
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
+
+ADDRESS = "192.168.1.50"
+HOLDERS = {"mosquitto": HOLDER, "heat": "raftpi-holder@heater"}
+
+
+def test_the_playbook_installs_services_that_survive_a_paused_holder(cluster, leader, tmp_path):
+    boards, address = cluster.bench.boards(), layout.board_address(90)
+    variables = yaml.safe_load(ENTRIES.replace(ADDRESS, address))
+    for settings in variables["raftpi_one_board"].values():
+        settings["stop_s"] = 1  # the tests below have the default
+    (tmp_path / "own.yml").write_text(BROKER_TASKS + OTHER_TASKS)
+    variables["raftpi_own_tasks"] = str(tmp_path / "own.yml")
+    for board in boards:
+        use_repository(board)
+    try:
+        with Observer(boards, address).watching() as observer:
+            played = cluster.deployment.run_playbook("-e", json.dumps(variables))
+            assert played.exit_code == 0, played.printed[-6000:]
+            observer.wait_for_standbys()
+            boards[0].run("raftpi", "one-board", "trigger", "photo-backup")
+            observer.publish(signal_holders(observer, "STOP", "main")["mosquitto"])
+            assert (
+                f"mosquitto runs on {observer.holder().name}"
+                in boards[0].attempt("raftpi", "status").stderr
+            )
+            assert run_count(boards) == 1
+    finally:
+        for board in boards:
+            board.run("raftpi", "one-board", "remove")
+            board.attempt("systemctl", "start", "raftpi-notify")
+    assert not any(observer.look().values())
+    assert boards[0].attempt("systemctl", "is-enabled", "mosquitto").stdout == "disabled\n"
+
+
+def signal_holders(observer, name, whom):
+    """Return the boards from which the programs have moved."""
+    old = {program: observer.holder(program) for program in HOLDERS}
+    for program, board in old.items():
+        board.run("systemctl", "kill", f"--signal={name}", f"--kill-whom={whom}", HOLDERS[program])
+    for program, board in old.items():
+        observer.holder(program, without=board)
+    return old
+
+
+def run_count(boards=BOARDS):
+    return sum(len(one.attempt("cat", "/var/runs").stdout) for one in boards)
+
+
+def wait_for_problem(text):
+    def is_told():
+        BOARDS[0].run("systemctl", "start", "raftpi-notify")
+        return text in BOARDS[0].attempt("raftpi", "status", "--check").stdout
+
+    wait_until(is_told, text, MOVE_LIMIT_S, poll_s=5)
+
+
+@pytest.fixture(scope="module")
+def household(bench, tmp_path_factory):
+    with new_household(tmp_path_factory.mktemp("household")) as household:
+        laptop = household.laptop
+        laptop.run(MAKE_BOARDS)
+        for computer in (LAPTOP, *BOARDS):
+            use_repository(computer)
+        LAPTOP.run("apt-get", "install", "-y", "mosquitto-clients")
+        BOARDS[2].run("apt-get", "install", "-y", "mosquitto")
+        assert is_active(BOARDS[2], "mosquitto")
+        (laptop.clone / "ansible/own.yml").write_text(BROKER_TASKS + OTHER_TASKS)
+        with (laptop.clone / "ansible/inventory.yml").open("a") as inventory:
+            inventory.write(textwrap.indent(ENTRIES, "    ") + "\n")
+        with Observer(BOARDS, ADDRESS).watching():
+            assert "The cluster is healthy" in laptop.run("make boards")
+        yield household
+
+
+@pytest.fixture
+def observer(household):
+    with Observer(BOARDS, ADDRESS).watching() as observer:
+        observer.wait_for_standbys()
+        observer.publish(LAPTOP)
+        yield observer
+
+
+@pytest.mark.soak
+def test_everyday_commands_move_nothing_and_start_no_copy(household, observer):
+    holder = observer.holder()
+    pid = main_pid(holder, "mosquitto")
+    for board in BOARDS:
+        board.run("systemctl", "restart", "mosquitto")
+        board.run("apt-get", "install", "--reinstall", "-y", "mosquitto")
+    holder.run("systemctl", "reload", "mosquitto")
+    assert main_pid(holder, "mosquitto") != pid
+    household.laptop.run("make boards")
+    household.laptop.assert_no_board_changed()
+    assert observer.history["mosquitto"] == [holder]
+    assert ADDRESS not in LAPTOP.run("getent", "ahosts", f"{holder.name}.local")
+    assert ADDRESS not in holder.run("ip", "route", "get", "192.168.1.1")
+    assert "this would stop" in holder.attempt("raftpi", "one-board", "apply", "/dev/null").stderr
+    for address in addresses_of(BOARDS[0]) - {ADDRESS} | addresses_of(BOARDS[1]) - {ADDRESS}:
+        BOARDS[0].path("/run/wrong").write_text(f'a = {{address = "{address}"}}')
+        assert (
+            "is the address of pi1"
+            in BOARDS[0].attempt("raftpi", "one-board", "apply", "/run/wrong").stderr
+        )
+    rollup = holder.path(f"/proc/{main_pid(holder, HOLDER)}/smaps_rollup").read_text()
+    assert int(rollup.partition("Pss:")[2].split()[0]) * 1024 <= 25e6
+
+
+@contextmanager
+def power_cut(board):
+    home_network.cut_power(board)
+    yield
+    board.power_on()
+    board.wait_until_up()
+
+
+@contextmanager
+def partition(board):
+    inside = ["ip", "netns", "exec", layout.board_namespace(board.number)]
+    rule = "-A INPUT -p tcp -m multiport --ports 7101,7201 -j DROP"
+    for program in ("iptables", "ip6tables"):
+        run([*inside, program, *rule.split()])
+    yield
+    for program in ("iptables", "ip6tables"):
+        run([*inside, program, "-F"])
+
+
+@contextmanager
+def frozen_broker(board):
+    send_signal(board, "mosquitto", signal.SIGSTOP)
+    yield
+
+
+@contextmanager
+def killed_child(board):
+    board.run("pkill", "-KILL", "-f", "systemctl start --wait mosquitto")
+    yield
+
+
+@contextmanager
+def lost_dhcp_address(board):
+    board.run("nmcli", "device", "disconnect", "eth0")
+    yield
+    board.run("nmcli", "device", "set", "eth0", "autoconnect", "yes")
+    wait_until(lambda: any(".168.1.1" in one for one in addresses_of(board)), "DHCP is back", 60)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    "fault", [power_cut, partition, frozen_broker, killed_child, lost_dhcp_address]
+)
+def test_the_broker_answers_again_on_another_board(observer, fault):
+    holder = observer.holder()
+    with fault(holder):
+        observer.holder(without=holder)
+        observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+def test_the_show_tells_that_a_pulled_cable_moves_the_broker(household, observer):
+    holder = observer.holder()
+    with household.laptop.start("make show") as screen:
+        screen.wait_for(f"mosquitto runs on {holder.name}", 60)
+        with cable_pulled(holder):
+            screen.wait_for(f"mosquitto has moved from {holder.name}", MOVE_LIMIT_S)
+            observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "whom"), [("KILL", "main"), ("STOP", "all"), ("TERM", "main")])
+def test_the_units_end_with_their_holders(observer, name, whom):
+    signal_holders(observer, name, whom)
+    observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+def test_a_job_is_taken_over_and_its_failure_is_told(observer):
+    def start_everywhere():
+        before = run_count()
+        BOARDS[0].run("raftpi", "one-board", "trigger", "photo-backup")
+        wait_until(lambda: run_count() > before, "it runs", 60, poll_s=1)
+        for board in BOARDS[1:]:
+            board.run("systemctl", "start", "raftpi-holder@photo-backup")
+
+    def is_done():
+        return (
+            '"is_done": true' in BOARDS[1].attempt("raftpi", "get", "one-board/photo-backup").stdout
+        )
+
+    first = run_count()
+    for board in BOARDS:
+        board.path("/run/fail").touch()
+    start_everywhere()
+    wait_for_problem("the job photo-backup has failed")
+    assert run_count() == first + 2
+    for board in BOARDS:
+        board.path("/run/fail").unlink()
+    BOARDS[0].path("/run/hang").touch()
+    start_everywhere()
+    with power_cut(BOARDS[0]):
+        wait_until(is_done, "another board has done it", MOVE_LIMIT_S, poll_s=2)
+    observer.wait_for_standbys()
+    assert run_count() == first + 4
+
+
+@pytest.mark.soak
+def test_a_new_card_gets_everything_and_an_upgrade_moves_once(household, observer):
+    laptop, holder = household.laptop, observer.holder()
+    household.write_card(holder)
+    use_repository(holder)
+    laptop.run(f"ssh-keygen -R {holder.name}.local; make boards YES=1")
+    observer.wait_for_standbys()
+    count = len(observer.history["mosquitto"])
+    assert "with this release" in laptop.run("echo '#' >> raftpi/text.py; make boards")
+    observer.publish(LAPTOP)
+    assert len(observer.history["mosquitto"]) == count + 1
+
+
+@pytest.mark.soak
+def test_a_lost_inventory_a_dead_board_and_a_dropped_entry(household, observer):
+    laptop, inventory = household.laptop, household.laptop.clone / "ansible/inventory.yml"
+    wait_for_names()
+    inventory.unlink()
+    shown = laptop.answer(MAKE_BOARDS, "y").partition("[y/N]")[0]
+    assert "mosquitto_pub -t check -n" in shown
+    assert "do not keep raftpi_own_tasks" in shown
+
+    dead, lines = BOARDS[2], inventory.read_text().splitlines(keepends=True)
+    inventory.write_text("".join(one for one in lines if "raftpi_one_board" not in one))
+    with power_cut(dead):
+        refusal = laptop.run("make boards-site raftpi_drop_entries=true", fails=True)
+        assert "This run lacks pi13" in refusal
+        laptop.run("make boards-remove raftpi_board=pi13")
+    inventory.write_text(re.sub(r"    pi13:\n(      .*\n)+", "", inventory.read_text()))
+    assert "Stop and disable mosquitto" in laptop.answer("make boards", "n")
+    observer.publish(LAPTOP)
+    laptop.answer("make boards", "y")
+    assert is_active(dead, HOLDER)
+    assert "one-board/" not in laptop.run(f"{RAFTPI} locks")
+    assert not any(observer.look().values())
+    assert not [*BOARDS[0].path("/etc").rglob("*one-board*")]
