@@ -7,6 +7,8 @@ the log and the bytes with which one thread wakes another, but not the use of so
 import time
 from pathlib import Path
 
+import pytest
+
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
 from tests.integration.cluster.waiting import status_of, wait_until_whole
@@ -36,6 +38,7 @@ def put(client: Client, count: int) -> None:
         client.put(f"key/{number % 7}", VALUE)
 
 
+@pytest.mark.slow
 def test_a_put_needs_few_system_calls_and_one_sync_per_daemon(three: LocalCluster) -> None:
     ids = [node.id for node in three.nodes]
     with Client(three.endpoints()) as client:

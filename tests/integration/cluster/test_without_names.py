@@ -121,6 +121,7 @@ def put(key, endpoints=None):
         client.put("heater", "on")
 
 
+@pytest.mark.slow
 def test_one_name_is_enough_to_find_and_store_all_boards(key, names):
     names.addresses["pi3.local"] = [RIGHT]
     put(key)
@@ -295,6 +296,7 @@ def test_status_checks_the_names_of_nodes_without_a_leader(key, capsys, monkeypa
 
 
 @pytest.mark.parametrize("words", [["put", "heater", "on"], ["status"]])
+@pytest.mark.slow
 def test_a_command_waits_for_a_slow_name_beyond_its_default_timeout(key, names, monkeypatch, words):
     def slow(*_, **__):
         names.end.wait(2.5)
@@ -319,6 +321,7 @@ def test_a_watched_status_forgets_a_name_that_resolves_again(key, names, monkeyp
     assert main(["status", "--watch", "--key", str(key)]) == 130
 
 
+@pytest.mark.slow
 def test_a_command_does_not_wait_at_its_exit_for_a_lookup(key):
     # An exit handler that is registered first stands in for glibc 2.41.
     program = "import atexit, time; atexit.register(time.sleep, 600)" + PROGRAM

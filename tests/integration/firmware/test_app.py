@@ -96,6 +96,7 @@ def test_the_button_switches_the_relay_which_is_off_without_a_majority(start, cl
         ("a = 0\ndef step(cluster):\n global a\n while True: a = (a,)", "MemoryError"),
     ],
 )
+@pytest.mark.slow
 def test_an_error_is_printed_and_the_member_goes_on(run_app, source, message):
     pico, path = run_app(source)
     pico.until_printed("app.py has failed")

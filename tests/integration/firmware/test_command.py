@@ -215,6 +215,7 @@ file.append(blank.hard_state, [LogEntry(index=2, term=1, command=protocol.encode
 """
 
 
+@pytest.mark.slow
 def test_dump_reads_a_file_that_micropython_wrote(run, micropython, built, tmp_path):
     run("setup", *NEW, "--open")
     subprocess.run([micropython, "-c", WRITE_LOG, tmp_path], cwd=built / "lib", check=True)

@@ -18,6 +18,7 @@ STATES = [
 ]
 
 
+@pytest.mark.slow
 def test_every_state_looks_as_on_a_board_at_every_time(start):
     # The first and the last microsecond of each 10 ms, also after a year.
     starts_us = (0, 9_999, 365 * 86_400 * 1_000_000)

@@ -143,6 +143,7 @@ for line in sys.stdin:
 
 
 @pytest.mark.parametrize("python", ["CPython", "MicroPython"])
+@pytest.mark.slow
 def test_a_file_is_read_as_written_or_the_cause_is_named(python, request, directory, tmp_path):
     data = settings_path(directory, 1).read_bytes()
     document = json.loads(data)

@@ -171,6 +171,7 @@ print(store.key_count(), store.image.hex())
 """
 
 
+@pytest.mark.slow
 def test_micropython_gives_the_same_replies_and_image(micropython, built):
     commands = [replace(one, after=one.after + (1 << 40)) for one in random_commands(0, 400)]
     commands += [Command(operation=protocol.LIST), replace(commands[-1], operation=protocol.GET)]

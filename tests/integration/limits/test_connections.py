@@ -53,6 +53,7 @@ def is_refused(endpoints):
     return False
 
 
+@pytest.mark.slow
 def test_idle_connections_stop_neither_the_log_nor_local_programs(make_cluster, crowd):
     cluster = make_cluster(1)
     cluster.start()

@@ -32,6 +32,7 @@ def read(value: str):
         (lambda count: '"' + "x" * count + '"', 1 << 20, MAX_JSON_BYTES + (1 << 20)),
     ],
 )
+@pytest.mark.slow
 def test_json_beyond_a_limit_is_refused_with_its_line(value, allowed_count, refused_count):
     assert list(read(value(allowed_count))) == ["a"]
     with pytest.raises(UsageError, match="line 1"):

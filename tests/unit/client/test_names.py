@@ -47,6 +47,7 @@ def test_a_dead_name_delays_no_call(
         (SILENT, "the name pi1.lan does not resolve in time"),
     ],
 )
+@pytest.mark.slow
 def test_the_reason_names_the_name_that_was_not_resolved(
     names: NameServer, addresses: list[str] | str, reason: str, make_client: MakeClient
 ) -> None:

@@ -149,6 +149,7 @@ def test_a_client_with_the_key_of_one_member_fetches_the_others_before_it_needs_
     ("use", "grows_later"),
     [("watch", False), ("watch", True), pytest.param("lease", True, marks=pytest.mark.slow)],
 )
+@pytest.mark.slow
 def test_a_client_that_only_waits_fetches_the_keys_too(boards, make_client, use, grows_later):
     def alone(node, request):
         if not isinstance(request, DiscoverRequest):
@@ -229,6 +230,7 @@ def refusal_of_key(client, boards):
     return messages[-1]
 
 
+@pytest.mark.slow
 def test_an_older_release_does_not_answer(boards: Boards, make_client: MakeClient) -> None:
     def script(_: FakeNode, request: Request) -> str | None:
         return SILENCE if isinstance(request, TrustRequest) else None
@@ -259,6 +261,7 @@ def test_a_file_that_was_copied_meanwhile_is_used(boards: Boards, make_client: M
     assert boards.asked_count() == 0
 
 
+@pytest.mark.slow
 def test_a_board_that_is_no_longer_trusted_cannot_bring_its_key_back(boards, make_client):
     nodes = tuple(replace(node, public=make_key_pair().public) for node in boards.trust.nodes)
     newer = replace(boards.trust, nodes=nodes)

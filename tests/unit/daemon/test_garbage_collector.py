@@ -45,6 +45,7 @@ def cyclic_objects_after(put_count: int) -> int:
     return found
 
 
+@pytest.mark.slow
 def test_replication_and_snapshots_leave_no_cycles() -> None:
     few, many = cyclic_objects_after(100), cyclic_objects_after(400)
     assert many < few + 33

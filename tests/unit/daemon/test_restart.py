@@ -92,6 +92,7 @@ def test_the_follower_that_is_ready_takes_over(restarts, hand_over):
     assert restarts.next_leader(5) == restarts.second
 
 
+@pytest.mark.slow
 def test_a_transfer_to_a_board_that_replays_is_refused_with_the_reason(restarts):
     restarts.restart(restarts.first)
     cluster = restarts.cluster
@@ -103,6 +104,7 @@ def test_a_transfer_to_a_board_that_replays_is_refused_with_the_reason(restarts)
     assert "still applies its log" in reply.reason
 
 
+@pytest.mark.slow
 def test_a_preferred_board_leads_only_after_its_replay(restarts, monkeypatch):
     monkeypatch.setattr("raftpi.node.members.STABLE_TIMEOUT_COUNT", 1)
     restarts.restart(restarts.first)
@@ -111,6 +113,7 @@ def test_a_preferred_board_leads_only_after_its_replay(restarts, monkeypatch):
     assert not restarts.is_replaying(restarts.first)
 
 
+@pytest.mark.slow
 def test_a_stop_leaves_a_leader_if_all_others_replay(restarts):
     restarts.restart(restarts.first, restarts.second)
     stop(restarts.leader)

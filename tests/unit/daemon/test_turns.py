@@ -93,6 +93,7 @@ def calls_of_longest_turn(directory, kind, size, prepare):
 
 @pytest.mark.parametrize(("kind", "size", "prepare"), KINDS, ids=[one[0].__name__ for one in KINDS])
 @pytest.mark.parametrize("factor", soak_except([4], [4, 10]))
+@pytest.mark.slow
 def test_the_longest_turn_does_not_grow(tmp_path, kind, size, prepare, factor):
     full = calls_of_longest_turn(tmp_path / "full", kind, size, prepare)
     larger = calls_of_longest_turn(tmp_path / "larger", kind, factor * size, prepare)

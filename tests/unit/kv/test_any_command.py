@@ -257,6 +257,7 @@ SEEDED = settings(derandomize=True, database=None, suppress_health_check=list(He
 
 @given(random=RANDOMS)
 @settings(SEEDED, max_examples=10)
+@pytest.mark.slow
 def test_any_command_has_a_result_and_the_same_one_after_a_snapshot(random):
     check_any_commands(random)
 

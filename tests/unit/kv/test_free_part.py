@@ -21,6 +21,7 @@ def filled(key_count: int = KEYS) -> KeyValueMachine:
     return machine
 
 
+@pytest.mark.slow
 def test_in_the_end_everything_is_freed() -> None:
     machine = filled()
     turn_count = 1

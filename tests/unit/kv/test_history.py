@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -40,6 +41,7 @@ def state(machine: KeyValueMachine, *, locks: bool, prefix: bytes = b"") -> dict
 
 @given(steps=STEPS_OF_LEVEL_2, every=st.integers(1, 7), prefix=st.sampled_from([b"", b"a", b"l"]))
 @settings(max_examples=50, deadline=None)
+@pytest.mark.slow
 def test_the_state_follows_from_the_changes(steps: list[Step], every: int, prefix: bytes) -> None:
     machine = KeyValueMachine()
     keys: dict[bytes, object] = {}

@@ -38,6 +38,7 @@ from tests.unit.kv.test_state_machine import command, get, run
     every=st.integers(1, 4),
 )
 @settings(max_examples=50, deadline=None)
+@pytest.mark.slow
 def test_a_snapshot_has_the_state_as_it_was_when_it_was_begun(
     before: list[Step], during: list[Step], max_bytes: int, every: int
 ) -> None:

@@ -76,6 +76,7 @@ def test_a_follower_that_cannot_apply_one_write_is_behind_after_an_election_time
     assert reason(cluster, follower)
 
 
+@pytest.mark.slow
 def test_a_slow_link_that_loses_some_messages_changes_nothing():
     cluster, _, follower = watched_follower()
     cluster.network.conditions = NetworkConditions(

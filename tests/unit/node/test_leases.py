@@ -159,6 +159,7 @@ def test_after_a_restart_a_short_time_to_live_is_still_raised():
     assert granted.ttl_ms == 1_500
 
 
+@pytest.mark.slow
 def test_many_short_leases_leave_nothing_behind():
     cluster = new_cluster(13, count=1)
     session = Session(cluster)

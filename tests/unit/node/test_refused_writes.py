@@ -54,6 +54,7 @@ def repair(cluster):
 
 # In the last two, a command arrives twice, and there is space again for the second one.
 @pytest.mark.parametrize("seed", [1, 101, 104])
+@pytest.mark.slow
 def test_a_refused_command_is_never_in_the_log(seed):
     random = Random(seed)
     cluster = VirtualCluster(3, seed=seed)

@@ -178,6 +178,7 @@ def a_file(cluster: VirtualCluster, node_id: int, room: str, place: int) -> str:
     [("log", 0, 700), ("log", -1, 700), ("log", 0, 3), ("snapshots", -1, 300)],
 )
 @pytest.mark.parametrize("is_leader", [False, True])
+@pytest.mark.slow
 def test_corruption_is_repaired_while_the_node_runs(
     room: str, place: int, offset: int, is_leader: bool
 ) -> None:

@@ -59,6 +59,7 @@ def test_the_leader_reports_a_silent_member_after_a_minute_and_its_return() -> N
     assert lines(cluster, other) == []
 
 
+@pytest.mark.slow
 def test_each_leader_reports_a_silence_once_and_counts_from_its_election() -> None:
     cluster = new_cluster(5, seed=2)
     first = cluster.elect()

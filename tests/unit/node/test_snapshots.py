@@ -1,5 +1,7 @@
 """Snapshots in a simulated cluster."""
 
+import pytest
+
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.state import Limits
@@ -95,6 +97,7 @@ def test_a_snapshot_waits_for_a_slow_follower_only_for_a_limited_time() -> None:
     assert 30 <= longest < 60
 
 
+@pytest.mark.slow
 def test_the_log_stays_short_in_memory_and_on_disk() -> None:
     cluster = VirtualCluster(
         3, 1, snapshot_entry_count=50, segment_bytes=4_096, limits=Limits(trailing_count=20)

@@ -64,6 +64,7 @@ def test_a_leader_with_much_loss_hands_over_once_and_the_probes_end(seed, count)
 
 
 @pytest.mark.parametrize("weak", [(1, 2, 3), (2, 3), (1, 2), (2,)])
+@pytest.mark.slow
 def test_the_leader_stays_unless_the_others_are_a_quorum_with_good_links(weak):
     wifi = Wifi()
     wifi.loss |= dict.fromkeys(weak, 0.3)

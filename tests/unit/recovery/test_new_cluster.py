@@ -130,6 +130,7 @@ def test_a_directory_that_does_not_exist_is_created() -> None:
 
 @pytest.mark.parametrize("keep", [0.0, 0.5, 1.0])
 @pytest.mark.parametrize("has_old", [True, False])
+@pytest.mark.slow
 def test_after_a_power_cut_it_is_the_old_or_the_new_directory(has_old: bool, keep: float) -> None:
     """The power is cut before every effect."""
     outcomes = set()

@@ -243,6 +243,7 @@ def outcome_of(data: bytes, *, joins_commands: bool) -> tuple[object, ...]:
 )
 @settings(derandomize=True, max_examples=25)
 @given(steps=STEPS, choices=st.data())
+@pytest.mark.slow
 def test_both_paths_agree_on_complete_torn_and_damaged_batches(
     change: str, steps: list[Step], choices: st.DataObject
 ) -> None:

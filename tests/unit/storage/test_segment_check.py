@@ -53,6 +53,7 @@ def test_a_valid_segment_passes_in_pieces_of_any_size(piece: int) -> None:
     assert check(data, end, piece).sector == end
 
 
+@pytest.mark.slow
 def test_it_finds_the_same_damage_as_a_start() -> None:
     """For headers and payloads, kind and offset of the damage are the same."""
     data, end = segment()

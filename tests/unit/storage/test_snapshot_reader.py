@@ -116,6 +116,7 @@ def damage_offset(disk: MemoryDisk, data: bytes) -> int:
     return finding.offset
 
 
+@pytest.mark.slow
 def test_every_flipped_byte_is_found_with_its_offset() -> None:
     disk, data = small()
     head = header_size(data)

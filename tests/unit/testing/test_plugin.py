@@ -148,6 +148,7 @@ class TestOther:
 @pytest.mark.parametrize(
     "selection", ["test_program.py::test_alone", pytest.param("-kalone", marks=pytest.mark.slow)]
 )
+@pytest.mark.slow
 def test_one_test_alone_is_isolated_even_without_the_variables(run_pytest, selection) -> None:
     output = run_pytest(WITHOUT_FIXTURE + IN_A_CLASS, selection, RAFTPI_ENDPOINTS="127.0.0.1:1")
     assert " 1 passed" in output, output

@@ -54,6 +54,7 @@ def test_crashes_during_bootstrap_leave_one_cluster_with_all_members(seed: int) 
 
 
 @pytest.mark.parametrize("seed", range(30))
+@pytest.mark.slow
 def test_an_empty_disk_during_bootstrap_never_creates_a_second_cluster(
     seed: int,
 ) -> None:

@@ -34,6 +34,7 @@ def check_against_recovery(board: SimulatedNode) -> int:
 
 
 @pytest.mark.parametrize("seed", soak_except([2, 3, 6], [2, 3, 6, 11, 20]))
+@pytest.mark.slow
 def test_it_equals_the_log_that_recovery_finds(seed: int) -> None:
     run = SimulationRun(draw(seed).without(("rot",)), trace=Trace())
     run.run()

@@ -101,6 +101,7 @@ def answers(monkeypatch):
     ],
     ids=str,
 )
+@pytest.mark.slow
 def test_every_time_to_live_is_right(answers, seeds):
     # Further seeds run only while a kind of answer is missing.
     for seed in range(seeds.start, seeds.stop + 30):

@@ -275,6 +275,7 @@ def test_an_idle_node_writes_hourly_and_only_while_a_long_key_exists():
     "seed",
     [1, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, soak_size(16, full=41)))],
 )
+@pytest.mark.slow
 def test_no_key_expires_early_under_random_faults(seed):
     run = Run(seed, drift_ppm=50_000)
     rng, cluster = run.rng, run.cluster

@@ -81,6 +81,7 @@ def test_runs_in_other_processes_have_the_same_reports() -> None:
 
 
 @pytest.mark.parametrize("parts", [HASTY, UNSYNCED], ids=["hasty", "unsynced"])
+@pytest.mark.slow
 def test_bugs_are_found(parts: CodeUnderTest) -> None:
     failed = first_failure(parts, range(60))
     assert not run_seed(failed.seed).failed
