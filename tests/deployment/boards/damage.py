@@ -5,6 +5,8 @@ from tests.deployment.boards.bench.board import Board
 UNITS = "/etc/systemd/system"
 # A running daemon needs no restart for these.
 MILD = {
+    "chown root: /var/lib/raftpi/lock": "lock does not belong to the user raftpi",
+    "chmod 711 /opt/raftpi/releases": "releases has the owner root:root and the mode 0711",
     "systemctl disable raftpi": "raftpi.service is not enabled",
     "systemctl stop raftpi-notify.timer": "raftpi-notify.timer does not run",
     "systemctl disable --now raftpi-web": "raftpi-web.service is not enabled and does not run",

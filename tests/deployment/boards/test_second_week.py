@@ -46,7 +46,8 @@ def versions(laptop):
     return {node["version"] for node in nodes}
 
 
-@pytest.mark.parametrize(("old", "commit"), [("0.3.0", "9fcdb11e"), ("0.4.0", "e4dc36eb")])
+# test_previous_release.py has the last release.
+@pytest.mark.parametrize(("old", "commit"), [("0.3.0", "9fcdb11e")])
 def test_a_cluster_of_an_earlier_release_is_upgraded_and_taken_back(household, table, old, commit):
     laptop, inventory = household.laptop, household.laptop.clone / "ansible/inventory.yml"
     check_out(laptop, commit)

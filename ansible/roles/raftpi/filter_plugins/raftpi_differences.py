@@ -54,7 +54,9 @@ def permissions(tmpfiles_text, found):
 
 def without_content(files, found):
     """Return those of these files that exist, so that only their owners and modes are compared."""
-    return [{"dest": one["dest"]} for one in files if one["dest"] in found]
+    return [
+        {k: one[k] for k in ("dest", "mode") if k in one} for one in files if one["dest"] in found
+    ]
 
 
 def differing_units(wanted, found):

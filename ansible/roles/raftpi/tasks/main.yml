@@ -28,7 +28,8 @@
     raftpi_file_differences: >-
       {{ (raftpi_system_files + raftpi_timer_files + raftpi_strip_system_files * raftpi_has_strip) | raftpi_differing_files(raftpi_survey.paths) }}
     raftpi_permission_differences: >-
-      {{ (raftpi_tmpfiles_text | raftpi_permissions(raftpi_survey.paths) + raftpi_service_files | raftpi_without_content(raftpi_survey.paths))
+      {{ (raftpi_tmpfiles_text | raftpi_permissions(raftpi_survey.paths)
+      + (raftpi_service_files + raftpi_directories) | raftpi_without_content(raftpi_survey.paths))
       | raftpi_differing_files(raftpi_survey.paths) }}
     raftpi_unit_differences: "{{ raftpi_wanted_units | raftpi_differing_units(raftpi_survey.units) }}"
 
@@ -37,6 +38,7 @@
   when: >-
     raftpi_file_differences + raftpi_permission_differences + raftpi_survey.missing_packages + raftpi_survey.missing_users + raftpi_new_people != []
     or not (raftpi_survey.release_ready and raftpi_survey.current and raftpi_survey.node_key) or raftpi_survey.needs_gpio_rule
+    or raftpi_survey.foreign_data != []
 
 - name: Create missing keys
   ansible.builtin.include_tasks: create_keys.yml

@@ -7,6 +7,7 @@
       + raftpi_new_people | map('regex_replace', '$', ' is not in the group raftpi')
       + ['/opt/raftpi/current is missing'] * (raftpi_survey.current == '')
       + raftpi_survey.damaged_files[:10] | map('regex_replace', '$', ' is damaged')
+      + raftpi_survey.foreign_data | map('regex_replace', '$', ' does not belong to the user raftpi')
       + (raftpi_file_differences + raftpi_permission_differences
       + (raftpi_access_files.values() | list + (raftpi_service_files + [raftpi_settings_file] if raftpi_changes else []))
       | raftpi_differing_files(raftpi_survey.paths) + raftpi_unit_differences) | map(attribute='text') | unique }}
