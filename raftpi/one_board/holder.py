@@ -16,7 +16,7 @@ from raftpi.one_board.address import LATE_S, Address
 from raftpi.one_board.check import Check
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.kill_timer import KillTimer
-from raftpi.one_board.units import GUARD_NAME, Units, is_stopped, misnamed, properties, systemctl
+from raftpi.one_board.units import Units, is_stopped, properties, systemctl, unit_obstacle
 from raftpi.system import clock
 from raftpi.system.systemd import SystemdNotifier, send_datagram, watchdog_us
 
@@ -80,7 +80,7 @@ class Holder:
         self._end()
         pause_s = FIRST_PAUSE_S
         while not self._is_stopping:
-            if obstacle := self._obstacle() or self.unit_obstacle():
+            if obstacle := self._obstacle() or unit_obstacle(self._entry.unit):
                 self._tell(f"cannot run here: {obstacle}")
                 self._pause(FIRST_PAUSE_S if self._entry.unit else LONGEST_STEP_S)
                 continue
@@ -110,17 +110,6 @@ class Holder:
         if failure := self._hold(lock):
             raise RaftpiError(f"{self._entry.name}: {failure}")
         return 0
-
-    def unit_obstacle(self) -> str:
-        """Return why this board could not run the unit safely, or ""."""
-        if unit := self._entry.unit:
-            state, drop_ins = properties(unit, "LoadState", "DropInPaths")
-            if state != "loaded":
-                return f"the unit {unit} is {'not installed' if state == 'not-found' else state}"
-            if GUARD_NAME not in drop_ins:
-                return "systemd has not read its guard; run `systemctl daemon-reload`"
-            return misnamed(unit)
-        return ""
 
     def _obstacle(self) -> str:
         """Return why this board cannot serve now, or "". This starts no program."""

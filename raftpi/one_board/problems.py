@@ -11,6 +11,7 @@ from raftpi.health.problem import Problem
 from raftpi.one_board import PREFIX, calendar
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.job import last_run
+from raftpi.system import clock
 
 # Daylight saving skips an hour, and the timer of a job looks every 15 minutes.
 OVERDUE_S = 5400
@@ -22,11 +23,11 @@ def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
     """Return the problems of the entries in this file."""
     name, members = config.me.name, [member.name for member in config.members]
     try:
-        entries, since_s = read_entries(path), path.stat().st_mtime
-        if first := {one.id for one in _look(client, entries, members, since_s)}:
+        entries = read_entries(path)
+        if first := {one.id for one in _look(client, entries, members)}:
             time.sleep(SECOND_LOOK_S)
-            return [one for one in _look(client, entries, members, since_s) if one.id in first]
-    except (ConfigurationError, OSError) as error:
+            return [one for one in _look(client, entries, members) if one.id in first]
+    except ConfigurationError as error:
         reason = f"{name} cannot start its services and jobs ({error})"
         return [Problem(f"entries_invalid:{name}", reason, "run `make boards`")]
     except RaftpiError:
@@ -34,39 +35,34 @@ def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
     return []
 
 
-def _look(
-    client: Client, entries: Sequence[Entry], members: Sequence[str], since_s: float
-) -> Iterator[Problem]:
+def _look(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> Iterator[Problem]:
     locks = {lock.name: lock for lock in client.locks(PREFIX) if lock.token}
     for entry in entries:
         name, lock = entry.name, locks.get((PREFIX + entry.name).encode())
         boards = list(filter(entry.is_for, members))
         remedy = f"see `systemctl status raftpi-holder@{name}` on {', '.join(boards)}"
         if entry.calendar:
-            yield from _of_job(client, entry, since_s, remedy, is_running=lock is not None)
+            yield from _of_job(client, entry, remedy, is_running=lock is not None)
         elif lock is None:
             yield Problem(f"no_holder:{name}", f"{name} runs on no board", remedy)
         elif not lock.waiting_count and len(entry.boards or members) > 1:
             yield Problem(f"no_standby:{name}", f"no board could take over {name}", remedy)
 
 
-def _of_job(
-    client: Client, entry: Entry, since_s: float, remedy: str, *, is_running: bool
-) -> Iterator[Problem]:
+def _of_job(client: Client, entry: Entry, remedy: str, *, is_running: bool) -> Iterator[Problem]:
     name = entry.name
     try:
         run = last_run(client, PREFIX + name, entry.calendar)
     except (Refused, UsageError) as error:
         yield Problem(f"job_failed:{name}", f"the job {name} cannot run", str(error))
         return
-    due = run.next if run else calendar.local_time(since_s)
-    if due < calendar.local_time(calendar.wall_s() - OVERDUE_S):
-        reason = (
-            f"the job {name} was due at {due}" + ", but its last run has not ended" * is_running
-        )
-        unknown = f"no board has scheduled the job {name}"
-        yield Problem(f"job_overdue:{name}", reason if run else unknown, remedy)
-    elif run and run.attempt_count and not (run.is_done or is_running):
+    if run is None:
+        if clock.now_us() > calendar.CLOCK_WAIT_US:
+            yield Problem(f"job_overdue:{name}", f"no board has scheduled the job {name}", remedy)
+    elif run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
+        why = ", but its last run has not ended" * is_running
+        yield Problem(f"job_overdue:{name}", f"the job {name} was due at {run.next}{why}", remedy)
+    elif run.attempt_count and not (run.is_done or is_running):
         remedy = (
             f"see `journalctl -u {name}` there. Then run `sudo raftpi one-board trigger {name}`"
         )

@@ -175,6 +175,18 @@ def is_stopped(unit: str) -> bool:
     return state in ("inactive", "failed") and not group
 
 
+def unit_obstacle(unit: str) -> str:
+    """Return why this board could not run a unit safely, or "". `unit` may be ""."""
+    if not unit:
+        return ""
+    state, drop_ins = properties(unit, "LoadState", "DropInPaths")
+    if state != "loaded":
+        return f"the unit {unit} is {'not installed' if state == 'not-found' else state}"
+    if GUARD_NAME not in drop_ins:
+        return "systemd has not read its guard; run `systemctl daemon-reload`"
+    return misnamed(unit)
+
+
 def misnamed(unit: str) -> str:
     """Return why a guard for this name would miss the real service, or ""."""
     name, parts, *needed = properties(unit, "Id", "ConsistsOf", "Wants", "Requires")

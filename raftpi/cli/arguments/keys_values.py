@@ -173,7 +173,9 @@ def add_watch(commands: Commands) -> None:
     )
     watch.add_argument("--exec", dest="program", metavar="COMMAND", help=EXEC)
     file = watch.add_section("a file that follows a key")
-    file.add_argument("--file", help="keep FILE equal to the value of the key PREFIX")
+    file.add_argument(
+        "--file", metavar="FILE", help="keep FILE equal to the value of the key PREFIX"
+    )
     file.add_argument(
         "--check",
         metavar="COMMAND",

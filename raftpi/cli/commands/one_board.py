@@ -85,7 +85,7 @@ def run(arguments: Namespace) -> int:
     if not entry.calendar:
         holder.serve(partial(_connect, arguments))
         return 0
-    if obstacle := holder.unit_obstacle():
+    if obstacle := units.unit_obstacle(entry.unit):
         raise Refused(obstacle)
     calendar.wait_for_clock()
     with _connect(arguments) as client:
@@ -104,9 +104,14 @@ def trigger(arguments: Namespace) -> int:
     entry, board = _entry(arguments)
     if not entry.calendar:
         raise UsageError(f"{entry.name} has no calendar, so it is no job")
-    key = PREFIX + entry.name
-    with _connect(arguments) as client, client.lock(key, value=board, wait_s=0):
-        client.put(key, job.new_run(entry.calendar).text())
+    if obstacle := units.unit_obstacle(entry.unit):
+        raise Refused(obstacle)
+    with _connect(arguments) as client:
+        lock = client.lock(PREFIX + entry.name, value=board)
+        if not lock.acquire(blocking=False):
+            raise Refused(f"{entry.name} is running already; see `raftpi status`")
+        with lock:
+            client.put(lock.name, job.new_run(entry.calendar).text())
     units.systemctl("restart", units.Units(entry.name).holder)
     print_line(f"{entry.name} is due now; see `journalctl -fu {entry.name}`")
     return 0

@@ -174,9 +174,11 @@ def killed_child(board):
 
 @contextmanager
 def lost_dhcp_address(board):
-    board.run("nmcli", "device", "disconnect", "eth0")
+    # NetworkManager would not touch a device that has a foreign address when it starts.
+    board.run("systemctl", "stop", "NetworkManager")
+    board.run("ip", "-4", "address", "flush", "dev", "eth0", "-deprecated")
     yield
-    board.run("nmcli", "device", "set", "eth0", "autoconnect", "yes")
+    board.run("systemctl", "start", "NetworkManager")
     wait_until(lambda: any(".168.1.1" in one for one in addresses_of(board)), "DHCP is back", 60)
 
 

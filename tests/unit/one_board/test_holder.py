@@ -36,7 +36,7 @@ class Board:
             "signal": MagicMock(signal=lambda _, handler: setattr(self, "terminate", handler)),
             "Holder._sleep": self.sleep,
             "Holder._acquire": self.acquire,
-            "Holder.unit_obstacle": lambda _: "",
+            "unit_obstacle": lambda _: "",
         }.items():
             monkeypatch.setattr(f"{holder.__name__}.{name}", value)
 

@@ -137,3 +137,8 @@ def test_a_service_needs_a_holder_and_a_standby(cluster, verdict):
     cluster.held = [LockState(name=b"one-board/a", revision=1, token=1, waiting_count=1)]
     assert verdict("a = {}") == []
     assert verdict("a = {") == ["entries_invalid"]
+
+
+def test_a_job_whose_unit_no_board_has_is_told_at_once(verdict, monkeypatch):
+    monkeypatch.setattr(calendar, "CLOCK_WAIT_US", 0)
+    assert verdict() == ["job_overdue"]
