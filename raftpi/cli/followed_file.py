@@ -66,6 +66,8 @@ class FollowedFile:
                 self._tried_revisions.clear()
                 print_line(f"{self._path} has the value of revision {entry.revision}")
         except (CheckFailed, OSError, Timeout, Unavailable) as error:
+            if isinstance(error, OSError):  # a full disk says nothing about the value
+                self._tried_revisions.clear()
             return f"{self._path} stays as it is: {error}"
         return ""
 

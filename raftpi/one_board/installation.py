@@ -44,7 +44,9 @@ def _check_entry(entry: Entry, config: Config) -> None:
         raise UsageError(f"the calendar {entry.calendar!r} has no time in the future")
     if entry.address and (owner := _owner_of(entry.address, config)):
         raise UsageError(f"{entry.address} is the address of {owner}. Choose a free one")
-    if entry.unit and (mistake := units.misnamed(entry.unit)):
+    # Later the holder refuses it, so that the other entries still start.
+    is_new = not units.is_installed(entry, config.me.name)
+    if entry.unit and is_new and (mistake := units.misnamed(entry.unit)):
         raise UsageError(mistake)
 
 

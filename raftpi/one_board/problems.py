@@ -58,6 +58,7 @@ def _of_job(client: Client, entry: Entry, remedy: str, *, is_running: bool) -> I
         return
     if run is None:
         if clock.now_us() > calendar.CLOCK_WAIT_US:
+            remedy = f"the boards try every 15 minutes; {remedy}"
             yield Problem(f"job_overdue:{name}", f"no board has scheduled the job {name}", remedy)
     elif run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
         why = ", but its last run has not ended" * is_running

@@ -189,9 +189,9 @@ def unit_obstacle(unit: str) -> str:
 
 def misnamed(unit: str) -> str:
     """Return why a guard for this name would miss the real service, or ""."""
-    name, parts, *needed = properties(unit, "Id", "ConsistsOf", "Wants", "Requires")
+    name, kind, parts, *needed = properties(unit, "Id", "Type", "ConsistsOf", "Wants", "Requires")
     # systemd starts what a unit wants even if the unit's own condition fails.
     for part in sorted(set(parts.split()) & set(" ".join(needed).split())):
-        if part.endswith(".service"):
+        if kind == "oneshot" and part.endswith(".service"):
             return f"{unit} starts {part} on every board. Make that the entry"
     return "" if name == unit else f"{unit} is another name of {name}. Make that the entry"

@@ -37,7 +37,8 @@ Run COMMAND unless it has succeeded on any board since the last time of
 now and then in between, for a run that was missed or has failed.
 
 While another board runs COMMAND, this waits, and takes over if it fails. There
-are three attempts for each time. COMMAND is ended as with `raftpi lock`.
+are three attempts for each time, the last only in a call after ten minutes.
+COMMAND is ended as with `raftpi lock`.
 
 exit codes: that of COMMAND; 0 also if it has run already, 1 also if no attempt
 is left, 3 or 4 no majority, 5 the lock was lost"""

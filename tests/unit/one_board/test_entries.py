@@ -63,9 +63,9 @@ def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
 @pytest.mark.parametrize(
     ("shown", "said"),
     [
-        ("Id=a.service\nConsistsOf=a.socket\nRequires=a.socket b.service", ""),
+        ("Id=a.service\nType=simple\nConsistsOf=b.service\nWants=b.service", ""),
         (
-            "Id=a.service\nConsistsOf=a@1.service\nWants=a@1.service",
+            "Id=a.service\nType=oneshot\nConsistsOf=a@1.service\nWants=a@1.service",
             "a.service starts a@1.service on every board",
         ),
         ("Id=b.service", "a.service is another name of b.service"),

@@ -11,7 +11,7 @@
 - name: Read your own tasks without running them
   ansible.builtin.include_tasks:
     file: "{{ raftpi_own_tasks_path }}"
-    apply: { when: false }
+    apply: { when: false, ignore_errors: true } # loops are evaluated first, and may need earlier tasks
   when: raftpi_own_tasks is truthy
 
 - name: Check that the release can keep services on one board
