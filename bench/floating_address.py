@@ -2,7 +2,7 @@
 
     python -m bench.floating_address [--rounds 5] [--tries 20] [SETUP ...]
 
-It needs the program keepalived in PATH, and prints the rows of the table in docs/PERFORMANCE.md.
+It needs the program keepalived in PATH, and prints the figures for docs/PERFORMANCE.md.
 """
 
 import argparse
@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
@@ -149,6 +150,29 @@ def lose_leader(boards: Boards) -> tuple[bool, bool]:
     return boards.owners() != [holder], has_gap
 
 
+def measure(setup: str, arguments: argparse.Namespace) -> None:
+    with ExitStack() as stack:
+        boards = Boards(setup, stack)
+        for what in ("holder silent", "clean stop"):
+            rounds = [
+                failover(boards, is_clean=what == "clean stop") for _ in range(arguments.rounds)
+            ]
+            times_s, counts = zip(*rounds, strict=True)
+            spread = f"{statistics.median(times_s):.2f} s (at most {max(times_s):.2f})"
+            print(f"{setup}, {what}: {spread}; on {max(counts)} boards at once", flush=True)
+        if setup == "keepalived":
+            return
+        moves, gaps = zip(*(lose_leader(boards) for _ in range(arguments.tries)), strict=True)
+        print(f"{setup}, leader silent: {sum(moves)} moves, {sum(gaps)} gaps")
+        standby = boards.holders[boards.settle(holder_leads=False)[1]].pid
+        time.sleep(2 * TTLS_S[boards.kind])  # for the end of old leases
+        before = boards.client.put("mark", "")
+        time.sleep(2 * TTLS_S[boards.kind])
+        count = boards.client.put("mark", "") - before - 1
+        size = Path(f"/proc/{standby}/smaps_rollup").read_text().partition("Pss:")[2].split()[0]
+        print(f"{setup}, idle: {count} writes, {int(size) * 1024 / 1e6:.0f} MB", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("setups", nargs="*", default=SETUPS, help=", ".join(SETUPS))
@@ -156,26 +180,9 @@ def main() -> None:
     parser.add_argument("--tries", type=int, default=20)
     arguments = parser.parse_args()
     for setup in arguments.setups:
-        with ExitStack() as stack:
-            boards = Boards(setup, stack)
-            for what in ("holder silent", "clean stop"):
-                rounds = [
-                    failover(boards, is_clean=what == "clean stop") for _ in range(arguments.rounds)
-                ]
-                times_s, counts = zip(*rounds, strict=True)
-                spread = f"{statistics.median(times_s):.2f} s (at most {max(times_s):.2f})"
-                print(f"{setup}, {what}: {spread}; on {max(counts)} boards at once", flush=True)
-            if setup == "keepalived":
-                continue
-            moves, gaps = zip(*(lose_leader(boards) for _ in range(arguments.tries)), strict=True)
-            print(f"{setup}, leader silent: {sum(moves)} moves, {sum(gaps)} gaps")
-            standby = boards.holders[boards.settle(holder_leads=False)[1]].pid
-            time.sleep(2 * TTLS_S[boards.kind])  # for the end of old leases
-            before = boards.client.put("mark", "")
-            time.sleep(2 * TTLS_S[boards.kind])
-            count = boards.client.put("mark", "") - before - 1
-            size = Path(f"/proc/{standby}/smaps_rollup").read_text().partition("Pss:")[2].split()[0]
-            print(f"{setup}, idle: {count} writes, {int(size) * 1024 / 1e6:.0f} MB", flush=True)
+        # The threads of libzmq stay in the network namespace in which they began.
+        with ProcessPoolExecutor(1) as process:
+            process.submit(measure, setup, arguments).result()
 
 
 if __name__ == "__main__":
