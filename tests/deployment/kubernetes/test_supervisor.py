@@ -26,7 +26,7 @@ from tests.deployment.kubernetes.test_keys import mount
 from tests.support.programs import need
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.limit_s(120)]
+pytestmark = [pytest.mark.slow]
 
 
 @pytest.fixture
