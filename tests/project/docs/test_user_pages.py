@@ -11,6 +11,7 @@ from raftpi.cli.commands.status import HEAD
 from raftpi.config.schema import KEYS
 from raftpi.formats.json_documents import status_document
 from raftpi.health import status_led
+from raftpi.one_board.units import Units
 from raftpi.status import NodeStatus
 from tests import ROOT
 from tests.project.docs.pages import pages
@@ -35,9 +36,12 @@ BOARD_PATH = re.compile(r"/(?:etc|opt|var/lib|run|boot)/[\w./-]*\w")
 REPOSITORY_PATH = re.compile(r"\b(?:ansible|scripts|docs|systemd|raftpi|tests)/[\w./-]+\.\w+")
 SHIPPED = ("raftpi", "ansible", "systemd", "deploy", "examples")
 # Files that the reader creates or copies.
-READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml"}
+READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml", "own.yml"}
 READERS_PATHS = {
     "/etc/msmtprc",
+    "/etc/dnsmasq.d/lan.conf",
+    "/etc/mosquitto/conf.d/lan.conf",
+    "ansible/own.yml",
     "ansible/inventory.yml",
     "ansible/inventory.draft.yml",
     "ansible/known-access.txt",
@@ -54,7 +58,6 @@ READERS_PATHS = {
     "/etc/raftpi/web.pem",
     "/etc/sudoers.d/010_anna-nopasswd",
     "/etc/raftpi/web.key",
-    "/etc/systemd/system/address.service",
     "/var/lib/raftpi-backup/raftpi-20261222T035932Z.jsonl.gz",
 }
 # Of Ansible, podman, Helm and pytest.
@@ -198,7 +201,8 @@ def test_every_journal_field_is_written_by_the_daemon() -> None:
 
 def test_every_unit_is_shipped() -> None:
     units = {path.name for folder in SHIPPED for path in (ROOT / folder).rglob("*.service")}
-    for name in set(re.findall(r"(?:systemctl \w+|journalctl -u) (raftpi[\w-]*)", TEXT)):
+    units.add(Units("mosquitto").holder)
+    for name in set(re.findall(r"(?:systemctl \w+|journalctl -u) (raftpi[\w@-]*)", TEXT)):
         assert f"{name}.service" in units, name
 
 
