@@ -7,6 +7,7 @@ import asyncio
 import gzip
 import io
 import json
+import tomllib
 import zipfile
 from collections.abc import Callable, Sequence
 from contextlib import redirect_stdout
@@ -42,6 +43,7 @@ from raftpi.formats.units import parse_duration_s
 from raftpi.kv import snapshot_format, validation
 from raftpi.local_cluster.files import read_record
 from raftpi.node.snapshots import BlockReader, framed
+from raftpi.one_board.entries import parse_entries
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.storage import snapshots, wal_format
 from raftpi.storage.damage import DamageFound
@@ -342,6 +344,13 @@ DECODERS: dict[str, Decoder] = {
         plan.parse_plan,
         {"drill": "partition", "sides": [[1], [2, 3]], "one_way": True, "duration_s": 2.5},
         {"drill": "kill", "nodes": [1], "watchdog": False},
+    ),
+    "one-board": Decoder(
+        lambda data: parse_entries(tomllib.loads(data.decode())),
+        [b'[a]\naddress = "10.0.0.5"\nboards = ["pi1"]\nstop_s = 5\n[b]\ncalendar = "03:00"\n'],
+        altered_toml,
+        (ConfigurationError, ValueError, RecursionError),  # `read_entries` translates the others
+        [parse_entries],
     ),
     # --- text ---
     "text-command": _text(text_commands.parse_text_command, (UsageError,), *_COMMANDS),

@@ -8,7 +8,9 @@ NAME = r"\b_?raftpi_\w+"
 # As a key of a mapping (defaults, vars, set_fact), or by a task.
 DEFINITION = re.compile(rf"^ *({NAME}):|^ *(?:register|loop_var): ({NAME})$", re.MULTILINE)
 FILTER = re.compile(rf"(?:\|\s+|\bmap\(')({NAME})")
-TASK_FILE = re.compile(r"(?:_tasks|file): (\w+)\.yml$|tasks_from: (\w+)$", re.MULTILINE)
+TASK_FILE = re.compile(
+    r"(?:include_tasks|import_tasks|file): (\w+)\.yml$|tasks_from: (\w+)$", re.MULTILINE
+)
 PLUGINS = sorted(ROLE.glob("filter_plugins/*.py"))
 TEXT = "\n".join(path.read_text() for path in [*PLAYBOOKS.rglob("*.yml"), *ROLE.rglob("*.j2")])
 FILTERS = {name for path in PLUGINS for name in load(str(path)).FilterModule().filters()}

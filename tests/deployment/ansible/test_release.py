@@ -73,7 +73,7 @@ def test_a_missing_wheel_is_an_error(tmp_path: Path) -> None:
 def test_a_wheel_states_its_features(wheel: Path) -> None:
     with zipfile.ZipFile(wheel, "a") as archive:
         archive.write(ROOT / release.FEATURES_FILE, release.FEATURES_FILE)
-    features = ["rights", "strip", "restore-lost", "notify"]
+    features = ["rights", "strip", "restore-lost", "notify", "one-board"]
     assert release.wheel_features(wheel) == {"level": FEATURE_LEVEL, "features": features}
 
 

@@ -48,6 +48,7 @@ COMMANDS = [
     ("backup all.jsonl", "", ROLES),
     ("restore all.jsonl --prefix in/k", "", WRITERS),
     ("lock in/lock true", "", WRITERS),
+    ("once --calendar daily job true", "", ROLES),
     ("locks in/", "", READERS),
     ("status", "", ALL),
     ("member list", "", ALL),
@@ -66,7 +67,7 @@ OTHER_COMMANDS = {
     *("demo", "cluster", "node", "web", "discover", "fsck", "rejoin", "recover", "led", "doctor"),
     "strip",
     *("keys", "web-token", "sim", "search", "help", "version", "completion"),
-    *("ready", "kubernetes", "notify"),
+    *("ready", "kubernetes", "notify", "one-board"),
 }
 
 
@@ -208,10 +209,11 @@ def test_commands_work_with_just_the_right_that_they_need(
     def run(name: str, words: str, text: str) -> tuple[int, str]:
         timeout = "0.2" if name == "none" else "20"
         options = ["--key", str(guarded.key_file(name)), "--timeout", timeout]
-        if words.startswith("lock "):  # it starts processes, and waits for ever without --wait
-            command = [sys.executable, "-m", "raftpi", *options, "lock", "--wait", timeout]
+        if words.startswith(("lock ", "once ")):  # they start processes
+            words = words.replace("lock ", f"lock --wait {timeout} ", 1)
+            command = [sys.executable, "-m", "raftpi", *options]
             done = subprocess.run(
-                [*command, *words.split()[1:]], capture_output=True, text=True, check=False
+                [*command, *words.split()], capture_output=True, text=True, check=False
             )
             return done.returncode, done.stderr
         Path("input").write_text(text)
