@@ -11,6 +11,12 @@ import ffi  # type: ignore[import-not-found]
 libc = ffi.open("libc.so.6")
 _write = libc.func("i", "write", "iPi")
 _exit = libc.func("v", "_exit", "i")
+_hold, _release = libc.func("i", "sighold", "i"), libc.func("i", "sigrelse", "i")
+
+# Unlike the chip, the unix port raises KeyboardInterrupt in the signal handler. If that interrupts
+# the garbage collector, the heap stays locked. So the signal arrives only in `wait`.
+_SIGINT = 2
+_hold(_SIGINT)
 
 # stdout is for events alone. What the firmware prints on its serial console goes to stderr.
 _EVENTS_FD = libc.func("i", "dup", "i")(1)
@@ -41,6 +47,10 @@ def refuse(reason: str) -> NoReturn:
 
 def wait(timeout_ms: int) -> None:
     """Wait for a datagram or a command, and carry the command out. End if stdin is closed."""
+    try:
+        _release(_SIGINT)
+    finally:
+        _hold(_SIGINT)
     for source, _ in poller.poll(timeout_ms):
         if source is sys.stdin:
             line = sys.stdin.readline()

@@ -117,6 +117,14 @@ def test_the_app_can_switch_off_at_every_end(run_app, end):
     until_pin(pico, OFF)
 
 
+def test_ctrl_c_during_a_garbage_collection_stops_the_member(run_app):
+    busy = "    print('collects')\n    for _ in range(500): __import__('gc').collect()"
+    pico, _ = run_app(SWITCHES_ON + busy)
+    pico.until_printed("collects")
+    pico.process.send_signal(signal.SIGINT)
+    pico.until_printed("mpremote reset")
+
+
 def test_a_file_from_windows_runs_or_is_named(run_app):
     pico, _ = run_app(SWITCHES_ON.replace("\n", "\r\n"), encoding="utf-8-sig")
     until_pin(pico, ON)
