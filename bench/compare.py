@@ -144,7 +144,7 @@ def _print_medians(found: results.Results) -> None:
                 print(_line(profile, row, system, figures) + ratio)
 
 
-def _system(name: str) -> tuple[str, MakeCluster]:
+def named_system(name: str) -> tuple[str, MakeCluster]:
     if name not in SYSTEMS and not (Path(name) / "raftpi" / "__main__.py").exists():
         raise argparse.ArgumentTypeError(f"{name} is not raftpi, etcd or a source tree of raftpi")
     return name, SYSTEMS.get(name) or partial(Raftpi, tree=Path(name).resolve())
@@ -156,7 +156,7 @@ def main() -> int:
     add = parser.add_argument
     add("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     add("--profiles", nargs="+", choices=PROFILES, default=list(PROFILES))
-    add("--systems", nargs="+", type=_system, help="raftpi, etcd, or source trees of raftpi")
+    add("--systems", nargs="+", type=named_system, help="raftpi, etcd, or source trees of raftpi")
     add("--rounds", type=int, default=ROUND_COUNT)
     add("--scale", type=float, default=1.0, help="multiplies the duration of each row")
     add("--minutes", type=float, default=math.inf, help="leave out rounds that would end later")

@@ -29,11 +29,13 @@ class Settings(NamedTuple):
 
     `timing` names a timing of raftpi; etcd then gets the same election timeout. Only raftpi has
     `lease_reads`. With `has_network`, each node is a host of a simulated network, which needs root.
+    With `has_slow_cores`, raftpi runs as if a Pi 4 led two Zero 2 W.
     """
 
     timing: str | None = None
     lease_reads: bool = False
     has_network: bool = False
+    has_slow_cores: bool = False
 
 
 DEFAULTS = Settings()
@@ -65,6 +67,8 @@ class Cluster(ABC):
         try:
             if self.settings.has_network:
                 self._stack.enter_context(self.network)
+            # Programs start in this directory. They must not find the benchmark of another tree.
+            (self.directory / "bench").symlink_to(OWN_TREE / "bench")
             self._prepare()
             for node in NODES:
                 self.start(node)
@@ -76,9 +80,10 @@ class Cluster(ABC):
 
     def __exit__(self, *_: object) -> None:
         self.disconnect()
+        # Programs end first, or they would report the loss of their nodes.
+        self._stack.close()
         for node in list(self._processes):
             self.kill(node)
-        self._stack.close()
 
     @property
     def pids(self) -> dict[int, int]:
@@ -140,6 +145,22 @@ class Cluster(ABC):
         env = {**os.environ, "PYTHONPATH": path}
         return float(subprocess.check_output(command, cwd=self.directory, env=env))
 
+    def _start_on_board(
+        self, node: int, words: Sequence[object], path: Path
+    ) -> subprocess.Popen[str]:
+        """Start a program with this directory in its path. It ends with the cluster."""
+        program = subprocess.Popen(
+            [*self.network.prefix(node), *map(str, words)],
+            cwd=self.directory,
+            env={**os.environ, "PYTHONPATH": str(path)},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+        self._stack.enter_context(program)
+        self._stack.callback(program.kill)
+        return program
+
     def _command_ms(self, words: Sequence[object], env: Mapping[str, str] | None = None) -> float:
         """Return how long a command takes. What it prints goes to a file."""
         with (self.directory / "output").open("wb") as output:
@@ -176,6 +197,10 @@ class Cluster(ABC):
     @abstractmethod
     def start(self, node: int) -> None:
         """Spawn a node, also after `kill`."""
+
+    @abstractmethod
+    def board_program(self, node: int) -> subprocess.Popen[str]:
+        """Start `bench.board_program` on the host of this node."""
 
     @abstractmethod
     def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:

@@ -4,6 +4,7 @@ import os
 import shutil
 import ssl
 import subprocess
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -18,6 +19,8 @@ DOWNLOADED = Path(__file__).parents[2] / "build" / "etcd" / "etcd"
 CLIENTS = DOWNLOADED.with_name("clients")
 # Not all Python libraries can use TLS, so nodes also listen on this address without it.
 PLAIN_HOST = "127.0.0.2"
+# On the simulated network, a host has one address, so there the port differs.
+PLAIN_PORT = 2379
 # etcd refuses an election timeout of fewer heartbeat intervals.
 MIN_HEARTBEAT_COUNT = 5
 
@@ -82,6 +85,11 @@ class Etcd(Cluster):
         }
         self._spawn(node, [program(), *(f"--{name}={value}" for name, value in options.items())])
 
+    def board_program(self, node: int) -> subprocess.Popen[str]:
+        endpoint = self._plain(self._member_for(node))
+        words = [sys.executable, "-m", "bench.board_program", "pyetcd", endpoint]
+        return self._start_on_board(node, words, CLIENTS)
+
     def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:
         return min(
             self._program_ms([library, operation, seconds, self._plain(self.leader)], [CLIENTS])
@@ -98,7 +106,12 @@ class Etcd(Cluster):
             [*words, "--command-timeout=60s", "get", "--prefix", IMPORTED, "--write-out=json"]
         )
 
+    def _member_for(self, node: int) -> int:
+        return node
+
     def _plain(self, node: int) -> str:
+        if self.settings.has_network:
+            return f"{self._host(node)}:{PLAIN_PORT}"
         return f"{PLAIN_HOST}:{self._address(node, CLIENT_PORT)[1]}"
 
     def _channel(self, node: int) -> Channel:
@@ -113,3 +126,10 @@ class Etcd(Cluster):
             status = fields(channel.call(Call(b"/etcdserverpb.Maintenance/Status", b"")))
         member_id = fields(status[1][0])[2]
         return Status(status[4] == member_id, sum(status[6]), sum(status[7]))
+
+
+class EtcdAtLeader(Etcd):
+    """A program on a board connects to the leader, not to the board's own member."""
+
+    def _member_for(self, node: int) -> int:
+        return self.leader

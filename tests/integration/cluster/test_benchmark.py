@@ -5,6 +5,7 @@ from operator import methodcaller
 
 import pytest
 
+from bench import on_a_board, wifi
 from bench.compare import compare, measure
 from bench.load import loop
 from bench.load.connection import Failed
@@ -117,6 +118,35 @@ def test_the_rows_on_wifi_use_the_simulated_links() -> None:
     assert scans["value"][0] > 200
     assert catch_up["value"][0] > 3.2
     assert catch_up["received_mb"][0] > 10
+
+
+@pytest.mark.root
+@pytest.mark.soak
+@pytest.mark.parametrize("cores", ["", "--slow-cores"])
+def test_each_call_on_a_board_crosses_the_simulated_links(cores) -> None:
+    words = f"--systems raftpi --rounds 1 --seconds 0.2 --calls 3 {cores}".split()
+    found = on_a_board.measure(on_a_board.parse(words))
+    times_ms = [x for row in found.values() for [x] in row["raftpi"].values()]
+    assert len(times_ms) == len(on_a_board.ROWS + on_a_board.LOSSY_ROWS)
+    # A round trip crosses four links. No machine can be faster.
+    assert min(times_ms) > 4 * wifi.WIFI.delay_s * 1000
+
+
+def test_on_a_board_the_better_one_of_each_figure_of_etcd_counts() -> None:
+    own = {"value": [1, 5, 5], "lossy_p99_ms": [7]}
+    at_leader = {"value": [4, 4, 9], "lossy_p99_ms": [8]}
+    found = {"get": {"etcd": own, on_a_board.AT_LEADER: at_leader}}
+    on_a_board.keep_better_of_etcd(found)
+    assert found == {"get": {"etcd": {"value": [4, 4, 9], "lossy_p99_ms": [7]}}}
+
+
+@pytest.mark.parametrize("words", ["--cables", "--slow-cores", "--calls 1999", "--systems raftpi"])
+def test_other_conditions_on_a_board_are_not_stored(words, monkeypatch) -> None:
+    monkeypatch.setattr("bench.results.is_comparable", lambda: True)
+    monkeypatch.setattr("os.getuid", lambda: 0)
+    assert on_a_board.parse(["--store"]).store
+    with pytest.raises(SystemExit):
+        on_a_board.parse(["--store", *words.split()])
 
 
 @pytest.mark.parametrize("row", ["client-put", "async-puts", "client-list"])
