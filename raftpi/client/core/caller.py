@@ -19,7 +19,13 @@ from raftpi.client.core.connection_events import (
     RequestSent,
 )
 from raftpi.client.core.known_nodes import KnownNodes, LatestCluster
-from raftpi.client.core.retries import SESSION_ID_BITS, ClientCall, ClientSession, RetryingCall
+from raftpi.client.core.own_node import GetCall, OwnNodeGet
+from raftpi.client.core.retries import (
+    SESSION_ID_BITS,
+    ClientCall,
+    ClientSession,
+    RetryingCall,
+)
 from raftpi.client.core.streams import Streams
 from raftpi.errors import ProtocolError, UsageError
 from raftpi.frozen import frozen_dataclass
@@ -181,7 +187,8 @@ class Caller(ABC):
         if on_pending is not None and not callable(on_pending):
             raise UsageError(f"on_pending must be a function, not {type(on_pending).__name__}")
         now_us = self.now_us()
-        retrying = RetryingCall(
+        is_get_on_board = self.nodes.own_socket and isinstance(call, GetCall)
+        retrying = (OwnNodeGet if is_get_on_board else RetryingCall)(
             call,
             self.nodes,
             next_id=self.next_id,

@@ -1,9 +1,21 @@
-"""The nodes that a client's trusted.toml has gained since the client started."""
+"""What a client's trusted.toml says: the nodes that it has gained, and the role of the key."""
 
 from typing import TYPE_CHECKING
 
+from raftpi.client.core.known_nodes import LatestCluster
+
 if TYPE_CHECKING:
     from raftpi.transport.keys import ClientKey
+
+
+def latest_cluster(key: "ClientKey | None") -> LatestCluster:
+    """Return what all callers of a client with this key share."""
+    return LatestCluster(lambda: added_nodes(key), loaded_nodes(key), may_read_all(key))
+
+
+def may_read_all(key: "ClientKey | None") -> bool:
+    """Return whether the key had a role when it was loaded, and not only rights for prefixes."""
+    return key is None or bool(key.trust.user_of(key.pair.public))
 
 
 def loaded_nodes(key: "ClientKey | None") -> set[int]:

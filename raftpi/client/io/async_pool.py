@@ -15,7 +15,6 @@ from raftpi.client.core.abandoned_writes import AbandonedWrites
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.connection_events import AsyncConnections
 from raftpi.client.core.key_value_calls import Entry
-from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
 from raftpi.client.core.turns import (
@@ -28,7 +27,7 @@ from raftpi.client.core.turns import (
 )
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchState
-from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
+from raftpi.client.io.added_nodes import latest_cluster
 from raftpi.client.io.async_caller import AsyncCaller, BackgroundCaller, SharedConnections
 from raftpi.errors import Unavailable, UsageError
 from raftpi.system import clock
@@ -67,7 +66,7 @@ class AsyncPool:
         self._updates = Turns(1, EARLIER_UPDATES)
         self._reads = update_calls.SharedReads()
         self.is_closed = False
-        self._latest = LatestCluster(lambda: added_nodes(key), loaded_nodes(key))
+        self._latest = latest_cluster(key)
         self._abandoned = AbandonedWrites()
         self.leases = RenewedLeases()
         self._lease_caller: BackgroundCaller | None = None

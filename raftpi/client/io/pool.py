@@ -18,7 +18,6 @@ from raftpi.client.core import lease_calls, update_calls
 from raftpi.client.core.abandoned_writes import AbandonedWrites
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.key_value_calls import Entry
-from raftpi.client.core.known_nodes import LatestCluster
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lock_holder import Workers
 from raftpi.client.core.streams import Stream
@@ -32,7 +31,7 @@ from raftpi.client.core.turns import (
 )
 from raftpi.client.core.update_calls import EARLIER_UPDATES, Update
 from raftpi.client.core.watch_calls import WatchEvent, WatchState, next_event
-from raftpi.client.io.added_nodes import added_nodes, loaded_nodes
+from raftpi.client.io.added_nodes import latest_cluster
 from raftpi.client.io.cluster_connection import ClusterConnection
 from raftpi.client.io.green_threads import can_start_thread, check_threads_can_wait, is_in_hub
 from raftpi.client.io.multiplexer import Multiplexer, SharedCall
@@ -92,7 +91,7 @@ class ConnectionPool:
         self.endpoints = endpoints
         self.key = key
         self.timeout_us = timeout_us
-        self._latest = LatestCluster(lambda: added_nodes(key), loaded_nodes(key))
+        self._latest = latest_cluster(key)
         self._abandoned = AbandonedWrites()
         self._begin()
         _pools.add(self)

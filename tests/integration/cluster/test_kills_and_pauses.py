@@ -5,6 +5,7 @@ import random
 import pytest
 
 from raftpi.client import Client
+from raftpi.client.find_cluster import from_config
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.verification.linearizability import SearchResult, check
 from tests.integration.cluster.waiting import wait_until_whole
@@ -14,16 +15,18 @@ from tests.support.soak import soak_size
 PROGRESS_S = 15.0
 
 
-def kill_and_pause(cluster: LocalCluster, kill_count: int, seed: int) -> None:
-    """Kill the leader repeatedly and pause random nodes while clients write."""
+def kill_and_pause(cluster: LocalCluster, kill_count: int, seed: int, start=None) -> None:
+    """Kill the leader repeatedly and pause random nodes, with clients on and beside the boards."""
+    wait_until_whole(cluster)
+    boards = [from_config(str(cluster.home(n.id) / "raftpi.toml")).endpoints for n in cluster.nodes]
     chance = random.Random(seed)
-    with Workload(cluster.endpoints(), client_count=8, seed=seed) as workload:
+    with Workload(cluster.endpoints(), client_count=8, seed=seed, others=boards) as workload:
         workload.wait_for_progress(50, PROGRESS_S)
         for turn in range(kill_count):
             leader = wait_until_whole(cluster)
             cluster.kill(leader)
             workload.wait_for_progress(50, PROGRESS_S)
-            cluster.start_node(leader)
+            (start or cluster.start_node)(leader)
             if turn % 3 == 2:
                 wait_until_whole(cluster)
                 paused = chance.choice([node.id for node in cluster.nodes])

@@ -12,8 +12,15 @@ import pytest
 from raftpi.cli.arguments import MODULES
 from raftpi.cli.main import main
 from raftpi.client import AsyncClient, Client
+from raftpi.client.io.added_nodes import latest_cluster
 from raftpi.errors import LockLost, PermissionDenied, Unavailable
-from raftpi.transport.keys import TrustedNode, make_key_pair, read_trust, write_trust
+from raftpi.transport.keys import (
+    TrustedNode,
+    load_client_key,
+    make_key_pair,
+    read_trust,
+    write_trust,
+)
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.support.ports import closed_endpoint
 from tests.support.waiting import wait_until
@@ -102,6 +109,13 @@ def reload(guarded: GuardedCluster, **rights: str) -> None:
     for node_id in guarded.nodes:
         guarded.reload(node_id)
     wait_until(lambda: counts() == wanted, "all nodes have reloaded")
+
+
+def test_only_a_key_with_a_role_reads_through_the_socket_of_its_board(tmp_path):
+    cluster = GuardedCluster(tmp_path)
+    cluster.write_rights(**RIGHTS)
+    keys = {name: load_client_key(cluster.key_file(name)) for name in ALL}
+    assert {name for name, key in keys.items() if latest_cluster(key).may_read_all} == ROLES
 
 
 def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: GuardedCluster) -> None:

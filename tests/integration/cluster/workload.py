@@ -16,12 +16,13 @@ KEY_COUNT = 16
 class Workload:
     """Threads with one client each, which use 16 keys."""
 
-    def __init__(self, endpoints: Sequence[str], client_count: int, seed: int) -> None:
+    def __init__(self, endpoints: Sequence[str], client_count: int, seed: int, others=()) -> None:
+        """The clients take turns with `endpoints` and the lists of endpoints in `others`."""
         self.recorder = HistoryRecorder(clock.now_us)
         self.done_count = 0
         self.unknown_count = 0
         self.failures: list[BaseException] = []
-        self._endpoints = endpoints
+        self._endpoints = [endpoints, *others]
         self._stop = threading.Event()
         self._progress = threading.Condition()
         self._threads = [
@@ -51,7 +52,7 @@ class Workload:
 
     def _run(self, number: int, chance: random.Random) -> None:
         try:
-            with Client(self._endpoints, timeout_s=10) as client:
+            with Client(self._endpoints[number % len(self._endpoints)], timeout_s=10) as client:
                 turn = 0
                 while not self._stop.is_set():
                     turn += 1

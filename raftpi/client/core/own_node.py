@@ -1,0 +1,76 @@
+"""Send a get to the node of the client's own board, and to the leader too if its answer is late.
+
+Every node answers a read linearizably, so this choice changes only the time. A follower needs one
+round trip if it and the leader are a quorum (`raft/read_index.py`), and the leader needs two. But
+more voters, a leader lease, a slow core or a lagging node can reverse that. So a get goes to the
+one that was faster when both were last asked, see `CallTimes`.
+"""
+
+from raftpi.client.core.retries import ReadCall, RetryingCall, SendRequest
+from raftpi.transport.client_protocol import Reply, SuccessReply
+
+# The leader must have nearly all of a short timeout.
+LONGEST_WAIT_PERCENT = 5
+
+
+class GetCall(ReadCall):
+    """A get of the program. Other reads go to the leader: they are large, or are to find it."""
+
+
+class OwnNodeGet(RetryingCall):
+    """A get of a client that has `KnownNodes.own_socket`.
+
+    Of the own node's replies, only an answer counts. So all failures are those of `RetryingCall`.
+    """
+
+    _has_chosen = False
+    _is_leader_asked = False
+    _own_request_id: int | None = None
+    _own_asked_us = 0
+    # Until then only the own node is asked. It is 0 afterwards.
+    _wait_until_us = 0
+
+    def next_deadline_us(self) -> int:
+        return self._wait_until_us or super().next_deadline_us()
+
+    def received(self, endpoint: str, reply: Reply, now_us: int) -> None:
+        if self.is_over:
+            return
+        is_own = reply.request_id == self._own_request_id
+        if is_own:
+            self._wait_until_us = 0
+        if is_own and isinstance(reply, SuccessReply) and not self._nodes.latest.is_earlier(reply):
+            self.answer = reply
+            self._times.record(OwnNodeGet, now_us - self._own_asked_us)
+        else:
+            super().received(endpoint, reply, now_us)
+        if self.answer is not None and self._is_leader_asked and self._own_request_id is not None:
+            self._times.compared(is_own_node_faster=is_own)
+
+    def lost(self, endpoint: str, now_us: int, reason: str = "") -> None:
+        if endpoint == self._nodes.own_socket:
+            self._wait_until_us = 0
+        super().lost(endpoint, now_us, reason)
+
+    def _requests(self, now_us: int) -> list[SendRequest]:
+        # Not before the search for the leader, in which the client also learns the members.
+        sends = [] if self._has_chosen or not self._leader_endpoint() else self._choose(now_us)
+        if now_us < self._wait_until_us:
+            return sends
+        self._wait_until_us, self._is_leader_asked = 0, self._has_chosen
+        return sends + super()._requests(now_us)
+
+    def _choose(self, now_us: int) -> list[SendRequest]:
+        """Return the request to the own node, if there is one, and set how long to wait for it."""
+        self._has_chosen = True
+        socket = self._nodes.own_socket
+        # The socket checks no key, so a key with rights must go on asking the leader.
+        if socket == self._leader_endpoint() or not self._nodes.latest.may_read_all:
+            return []
+        if not self._times.take_comparison():
+            if not self._times.is_own_node_faster:
+                return []
+            longest_us = (self._deadline_us - now_us) * LONGEST_WAIT_PERCENT // 100
+            self._wait_until_us = now_us + min(self._times.late_us(OwnNodeGet), longest_us)
+        self._own_request_id, self._own_asked_us = self._next_id(), now_us
+        return [SendRequest(endpoint=socket, request=self._call.request(self._own_request_id))]

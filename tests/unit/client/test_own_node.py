@@ -1,0 +1,161 @@
+"""Where a client on a board sends its gets, and when a question follows a late call."""
+
+import heapq
+from dataclasses import replace
+from itertools import count
+from random import Random
+
+import pytest
+
+from raftpi.client.core.call_times import COMPARE_AFTER_COUNT, CallTimes
+from raftpi.client.core.caller import Caller, ReplyReceived
+from raftpi.client.core.connection_events import EndpointLost
+from raftpi.client.core.known_nodes import LatestCluster
+from raftpi.client.core.own_node import GetCall
+from raftpi.command import RECOVERED_INDEX_STEP, Get
+from raftpi.errors import Timeout
+from raftpi.transport.client_protocol import DiscoverRequest, RejectedReply, unpack_request
+from tests.unit.client.harness import CallHarness, at, done, read, redirect, unknown_outcome, write
+
+OWN, LEADER, NEVER = "ipc:///run/raftpi/client.sock", at(1), 10**9
+
+
+class Program(Caller):
+    """A caller on board 2 in virtual time. Node 1 leads, and questions are answered in 1 ms."""
+
+    def __init__(self, latest=None):
+        super().__init__([LEADER, OWN, at(3)], lambda: False, latest, Random(1))
+        self.takes_ms = {OWN: 20, LEADER: 40}
+        self.reply = {OWN: done, LEADER: done}
+        self.calls, self.questions_ms = [], []
+        self._now_us, self._began_us, self._ids, self._due = 1, 0, count(1), []
+
+    def now_us(self):
+        return self._now_us
+
+    def wake(self):
+        pass
+
+    def next_id(self):
+        return next(self._ids)
+
+    def send_frame(self, endpoint, request_id, frame, now_us):
+        if isinstance(unpack_request(frame), DiscoverRequest):
+            node_id = 2 if endpoint == OWN else int(endpoint[-1])
+            reply, delay_ms = CallHarness.discovery(request_id, node_id, 1), 1
+            self.questions_ms += [(now_us - self._began_us) // 1000] * (endpoint == LEADER)
+        else:
+            reply, delay_ms = self.reply[endpoint](request_id), self.takes_ms[endpoint]
+            self.calls.append(endpoint)
+        event = ReplyReceived(endpoint=endpoint, reply=reply)
+        event = event if reply else EndpointLost(endpoint=endpoint)
+        heapq.heappush(self._due, (now_us + 1000 * delay_ms, request_id, event))
+        return True
+
+    def call_ms(self, call=None, timeout_ms=5000):
+        """Make a call, by default a get, and return how long it took."""
+        self._began_us = self._now_us
+        steps = self.ask_leader(call or GetCall(Get(key=b"k")), 1000 * timeout_ms)
+        until_us = next(steps)
+        for _ in range(1000):
+            if self._due and self._due[0][0] <= until_us:
+                self._now_us, _, *events = heapq.heappop(self._due)
+            else:
+                self._now_us, events = max(self._now_us, until_us), []
+            try:
+                until_us = steps.send(events)
+            except StopIteration:
+                return (self._now_us - self._began_us) // 1000
+        raise AssertionError("the call spins")
+
+    def gets_ms(self, get_count):
+        self.calls.clear()
+        return [self.call_ms() for _ in range(get_count)]
+
+
+@pytest.fixture
+def program():
+    program = Program()
+    assert (program.call_ms(), program.calls) == (21, [OWN])
+    return program
+
+
+def test_gets_go_to_the_own_node_and_seldom_to_the_leader_too(program):
+    assert set(program.gets_ms(200)) == {20}
+    assert program.calls.count(LEADER) == 3
+    assert program.call_ms(read()) == program.call_ms(write()) == 40
+
+
+def test_a_frozen_own_node_costs_one_wait_for_all_threads_and_is_used_again(program):
+    other = Program(program.nodes.latest)
+    program.takes_ms[OWN] = other.takes_ms[OWN] = NEVER
+    assert program.gets_ms(300) == [30 + 40] + [40] * 299
+    assert program.calls.count(OWN) == 10
+    assert other.call_ms() == 41
+    program.takes_ms[OWN] = 20
+    assert program.gets_ms(COMPARE_AFTER_COUNT + 1)[-1] == 20
+
+
+def test_each_lost_packet_delays_only_one_get(program):
+    for _ in range(3):
+        program.takes_ms[OWN] = 220
+        assert program.call_ms() == 70
+        program.takes_ms[OWN] = 20
+        assert program.gets_ms(3) == [20] * 3
+
+
+def test_a_faster_leader_gets_the_reads(program):
+    program.takes_ms[LEADER] = 15
+    program.gets_ms(200)
+    assert set(program.gets_ms(200)) == {15}
+    assert program.calls.count(OWN) == 3
+
+
+@pytest.mark.parametrize(
+    "reply",
+    [
+        redirect(0, "no quorum", alive=1),
+        unknown_outcome(3),
+        lambda request_id: RejectedReply(request_id=request_id, reason="too long"),
+        lambda _: None,
+    ],
+    ids=["cut off", "election", "rejected", "stopped"],
+)
+def test_the_leader_is_asked_as_soon_as_the_own_node_fails(program, reply):
+    program.reply[OWN], program.takes_ms[OWN] = reply, 1
+    assert program.gets_ms(2) == [41, 40]
+
+
+def test_an_own_node_of_the_cluster_before_a_recovery_is_not_believed(program):
+    program.reply[LEADER] = lambda number: replace(done(number), index=RECOVERED_INDEX_STEP + 1)
+    program.call_ms(write())
+    assert program.gets_ms(2) == [60, 40]
+
+
+def test_a_short_timeout_is_left_to_the_leader(program):
+    program.takes_ms[OWN] = NEVER
+    assert program.call_ms(timeout_ms=45) == 42
+    with pytest.raises(Timeout, match=LEADER):
+        program.call_ms(timeout_ms=30)
+
+
+def test_a_key_with_rights_asks_only_the_leader():
+    program = Program(LatestCluster(may_read_all=False))
+    program.gets_ms(100)
+    assert set(program.calls) == {LEADER}
+
+
+def test_a_question_follows_only_a_late_call(program):
+    program.questions_ms.clear()
+    assert [program.call_ms(write()) for _ in range(3)] == [40] * 3
+    program.takes_ms[LEADER] = 240
+    program.call_ms(write())
+    assert program.questions_ms == [60, 150]
+    for _ in range(20):  # under overload, this becomes the usual time
+        program.call_ms(write())
+    assert set(program.questions_ms[-10:]) == {150}
+
+
+def test_many_late_calls_share_their_early_questions():
+    times = CallTimes()
+    assert sum(times.take_early_question(1000 * ms) for ms in range(1000)) == 7
