@@ -67,6 +67,7 @@ class VirtualClient:
         self._called_us = 0
         self._seen: dict[bytes, bytes | None] = {}
         self._machine = ClientMachine(cluster, DriftingClock(), rng, loss=workload.loss)
+        self._machine.draw_place()
         self._machine.start()
         self._caller = VirtualCaller(self._machine)
         self._caller.start(self._run())

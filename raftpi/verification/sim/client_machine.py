@@ -20,6 +20,8 @@ from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 
 # The client library looks for a leader about this often, whatever the election timeout is.
 SEARCH_PERIOD_US = 40_000
+OWN_SOCKET = "ipc:///run/raftpi/client.sock"
+ON_BOARD_PROBABILITY = 0.75
 
 
 class ClientMachine:
@@ -49,6 +51,18 @@ class ClientMachine:
         self.life = 0
         self.is_running = False
         self.is_paused = False
+
+    def draw_place(self) -> None:
+        """Mostly let the program run on a board, whose node it reaches through the Unix socket.
+
+        It outlives that board's power cuts, and reaches the others also when the node does not. So
+        it notices more wrong answers than a real program could.
+        """
+        rng = self.rng.stream("place")
+        if rng.happens(ON_BOARD_PROBABILITY):
+            place = rng.below(len(self.endpoints))
+            self.boards[OWN_SOCKET] = self.boards[self.endpoints[place]]
+            self.endpoints[place] = OWN_SOCKET
 
     def local_us(self) -> int:
         """Return what the clock of this machine shows."""
@@ -160,7 +174,7 @@ class VirtualCaller(Caller):
         if connection is None or connection.is_lost:
             machine = self._machine
             connection = self._connections[endpoint] = ClientConnection(
-                machine.link, machine.boards[endpoint], self._continue, self._observer
+                machine.link, machine.boards[endpoint], self._continue, self._observer, endpoint
             )
         return connection.send_request(request_id, frame)
 

@@ -123,12 +123,13 @@ class ClientConnection:
         board: SimulatedNode,
         report: Callable[[Sequence[CallEvent]], None],
         observer: TrafficObserver,
+        endpoint: str = "",
     ) -> None:
-        """Begin to connect."""
+        """Begin to connect, by default to the board's TCP port."""
         self.is_lost = False
         self._link = link
         self._board = board
-        self._endpoint = endpoint_of(board.name)
+        self._endpoint = endpoint or endpoint_of(board.name)
         self._report = report
         self._observer = observer
         self._incarnation = board.incarnation

@@ -111,7 +111,9 @@ class CoordinationRun:
             drift_ppm=rng.pick((-drift_ppm, drift_ppm, rng.between(-drift_ppm, drift_ppm))),
             offset_us=rng.below(1_000_000_000),
         )
-        return ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
+        machine = ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
+        machine.draw_place()
+        return machine
 
     def _trace(self, client: int, text: str) -> None:
         self._cluster.context.trace.client(self._cluster.now_us, client, text)

@@ -1,5 +1,6 @@
 """Simulated clients repeat requests until they succeed, and record what they saw."""
 
+from raftpi.raft import read_index
 from raftpi.verification.linearizability import Operation, OperationKind, SearchResult, check
 from raftpi.verification.sim.client import VirtualClient, Workload
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -62,3 +63,18 @@ def test_a_client_that_is_not_busy_begins_no_operation() -> None:
     done = len(history)
     cluster.run_for_us(500_000)
     assert len(history) == done
+
+
+def test_clients_on_boards_read_without_a_round_of_heartbeats(monkeypatch):
+    is_confirmed, results = read_index._is_confirmed_by_sender, []
+
+    def recording(state, message):
+        results.append(is_confirmed(state, message))
+        return results[-1]
+
+    monkeypatch.setattr(read_index, "_is_confirmed_by_sender", recording)
+    cluster, _, history = start_client(Workload())
+    for number in range(2, 9):
+        VirtualClient(cluster, number, Workload(), history, SeededRandom(f"client {number}"))
+    cluster.run_for_us(1_000_000)
+    assert sum(results) > sum(one.kind is OperationKind.GET for one in history) / 5
