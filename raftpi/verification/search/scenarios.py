@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import combinations
 
+from raftpi.raft.events import DiskCapacity
 from raftpi.raft.messages import Heartbeat, HeartbeatResponse, InstallSnapshot, RequestReadIndex
 from raftpi.raft.ready import Role
 from raftpi.verification.search.actions import INTERVENTIONS
@@ -158,6 +159,103 @@ def snapshot_sent(space: StateSpace) -> ClusterState:
     return space.limited(deliver_until(space, cluster, is_sent))
 
 
+def confirming(space: StateSpace) -> ClusterState:
+    """Return `elected` after a heartbeat, so that requests for a read index confirm the leader."""
+    return _step_and_deliver(space, space.unlimited(elected(space)), 0, ("heartbeat",))
+
+
+def read_answered(space: StateSpace) -> ClusterState:
+    """Return `confirming` with a request of pi2 and its answer in flight, after a later commit."""
+    cluster = _without_messages(space, space.unlimited(confirming(space)))
+    answered = _deliver_to(space, _apply(space, cluster, 1, ("read",)), 1)
+    cluster = deliver_all(space, _apply(space, answered, 0, ("propose",)), paused=(2,))
+    cluster = space.with_earlier_messages_to(1, _without_messages(space, cluster), answered)
+    return space.limited(space.with_earlier_messages_to(2, cluster, answered))
+
+
+def minority(space: StateSpace) -> ClusterState:
+    """Return five voters led by pi3, while pi2 still follows pi1."""
+    return space.limited(_elect_pi3(space, confirming(space), unaware=(1, 2)))
+
+
+def minority_joint(space: StateSpace) -> ClusterState:
+    """Return a cluster led by pi3, while pi1 and pi4 have the joint configuration of `joint`."""
+    cluster = _apply(space, space.unlimited(joint(space)), 0, ("heartbeat",))
+    cluster = deliver_all(space, cluster, paused=(2, 3))
+    return space.limited(_elect_pi3(space, cluster, unaware=(1, 4)))
+
+
+def term_forgotten(space: StateSpace) -> ClusterState:
+    """Return a cluster led by pi3. pi1 does not know that, and pi2 has forgotten it.
+
+    pi2 has an older copy of its disk, without an entry that it has acknowledged to pi1. The next
+    entry of pi1 is in flight.
+    """
+    cluster = _apply(space, space.unlimited(elected(space)), 1, ("copy",))
+    cluster = _elect_pi3(space, _step_and_deliver(space, cluster, 0, ("propose",)), unaware=(1,))
+    cluster = _apply(space, cluster, 1, ("put back",))
+    return space.limited(_apply(space, cluster, 0, ("propose",)))
+
+
+def doubt_forgotten(space: StateSpace) -> ClusterState:
+    """Return `term_forgotten` after pi2 has named a doubt, could not store it, and restarted."""
+    cluster = space.unlimited(term_forgotten(space))
+    cluster = _apply(space, cluster, 1, ("full", DiskCapacity.NONE.value))
+    cluster = _apply(space, cluster, 0, ("heartbeat",))
+    # Until pi1 has found where the older log ends. Its heartbeats then begin no new doubt.
+    while space.states(cluster)[0].leadership.progress[2].match_index != 2:
+        cluster = _deliver_to(space, _deliver_to(space, cluster, 2), 1)
+    return space.limited(_without_messages(space, _apply(space, cluster, 1, ("restart", 0))))
+
+
+def commit_unknown(space: StateSpace) -> ClusterState:
+    """Return a cluster led by pi2, which does not know that pi1 has committed the last command.
+
+    pi3 has acknowledged the first entry of the new term, and pi2 is still writing it.
+    """
+    cluster = _step_and_deliver(space, space.unlimited(elected(space)), 0, ("propose",))
+    cluster = _without_messages(space, space.unlimited(cluster))
+    cluster = _apply(space, cluster, 1, ("election timeout",))
+
+    def leads(cluster: ClusterState) -> bool:
+        return space.states(cluster)[1].role is Role.LEADER
+
+    cluster = deliver_all(space, deliver_until(space, cluster, leads), paused=(1, 2))
+    return space.limited(_without_messages(space, _deliver_to(space, cluster, 2)))
+
+
+def entry_replaced(space: StateSpace) -> ClusterState:
+    """Return a cluster led by pi3, while pi1 has an entry that the others have replaced."""
+    cluster = _apply(space, space.unlimited(elected(space)), 0, ("propose",))
+    cluster = _elect_pi3(space, cluster, unaware=(1,))
+    return space.limited(_apply(space, cluster, 2, ("heartbeat",)))
+
+
+def _elect_pi3(space: StateSpace, cluster: ClusterState, unaware: tuple[int, ...]) -> ClusterState:
+    """Let pi3 win and commit without the `unaware` replicas. All other messages are lost."""
+    cluster = _without_messages(space, space.unlimited(cluster))
+    cluster = _apply(space, cluster, 2, ("election timeout",))
+    return _without_messages(space, deliver_all(space, cluster, paused=unaware))
+
+
+def _without_messages(space: StateSpace, cluster: ClusterState) -> ClusterState:
+    for replica_id in space.ids:
+        cluster = space.without_messages_to(replica_id, cluster)
+    return cluster
+
+
+def _deliver_to(space: StateSpace, cluster: ClusterState, replica_id: int) -> ClusterState:
+    """Deliver the messages in flight to one replica, while nothing happens on its disk."""
+    before = cluster
+    for position, event in space.events(before):
+        if isinstance(event, int) and space.ids[position] == replica_id:
+            after, fault = space.apply(cluster, position, event)
+            assert not fault, fault
+            cluster = after or cluster
+    assert cluster != before, f"no message has an effect on pi{replica_id}"
+    return cluster
+
+
 def _apply(space: StateSpace, cluster: ClusterState, position: int, event: Event) -> ClusterState:
     after, fault = space.apply(cluster, position, event)
     assert after is not None and not fault, f"{event} leads to {fault or 'nothing'}"
@@ -181,6 +279,7 @@ def _deliver_until_joint(space: StateSpace, cluster: ClusterState) -> ClusterSta
 
 ELECTION = {"election timeout": 1}
 TRANSFER = {"transfer": 1, "transfer timeout": 1}
+READ = {"read": 1}
 # Each kind once.
 ANYTHING = dict.fromkeys(INTERVENTIONS, 1)
 
@@ -310,6 +409,58 @@ SCENARIOS: dict[str, Scenario] = {
         description="any replica is read from while another leader is elected",
         start=elected,
         setting=Setting(interventions=ELECTION | {"read": 1}),
+    ),
+    "read-election": Scenario(
+        description="a follower's request confirms its leader while another one is elected",
+        start=confirming,
+        setting=Setting(interventions=READ | ELECTION, lost=(HeartbeatResponse,)),
+    ),
+    "read-transfer": Scenario(
+        description="the same while leadership is transferred",
+        start=confirming,
+        setting=Setting(interventions=READ | TRANSFER, lost=(HeartbeatResponse,)),
+    ),
+    "read-late": Scenario(
+        description="a follower reads again or restarts, and an earlier read index comes late",
+        start=read_answered,
+        setting=Setting(
+            interventions=READ | {"restart": 1, "heartbeat": 1},
+            lost=(HeartbeatResponse,),
+            rules=Rules(counts_starts=True),
+            forgets_messages=False,
+        ),
+    ),
+    "read-minority": Scenario(
+        description="a follower asks a replaced leader, and they are two of five voters",
+        start=minority,
+        setting=Setting(voters=(1, 2, 3, 4, 5), interventions=READ),
+    ),
+    "read-joint": Scenario(
+        description="the same, and they are a majority only of the new voters",
+        start=minority_joint,
+        setting=Setting(others=(4,), interventions=READ),
+    ),
+    "read-old-copy": Scenario(
+        description="a follower with an older copy of its disk asks a replaced leader",
+        start=term_forgotten,
+        setting=Setting(interventions=READ | {"heartbeat": 1}, rules=Rules(counts_starts=True)),
+    ),
+    "read-doubt-lost": Scenario(
+        description="the same, and only that leader remembers the follower's doubt",
+        start=doubt_forgotten,
+        setting=Setting(interventions=READ | {"heartbeat": 1}, rules=Rules(counts_starts=True)),
+    ),
+    "read-new-leader": Scenario(
+        description="a follower asks a leader that has committed nothing in its term",
+        start=commit_unknown,
+        setting=Setting(
+            interventions=READ | {"heartbeat": 1}, lost=(HeartbeatResponse,), rules=WRITES_TAKE_TIME
+        ),
+    ),
+    "read-overwritten": Scenario(
+        description="a follower has another entry at its read index than the leader",
+        start=entry_replaced,
+        setting=Setting(interventions=READ),
     ),
     "commit-index": Scenario(
         description="a follower that serves reads learns of a commit, and the leader loses a write",

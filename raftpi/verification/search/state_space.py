@@ -69,7 +69,7 @@ class Setting:
     lost: tuple[type, ...] = ()
     lease_reads: bool = False
     first_release: tuple[int, ...] = ()
-    # Tests set this to False. Then no message is dropped, except notices of a newer term.
+    # With False, no message is dropped, except notices of a newer term.
     forgets_messages: bool = True
 
 
@@ -465,21 +465,28 @@ class StateSpace:
         ]
 
 
-def deliver_all(space: StateSpace, cluster: ClusterState) -> ClusterState:
+def deliver_all(
+    space: StateSpace, cluster: ClusterState, paused: tuple[int, ...] = ()
+) -> ClusterState:
     """Deliver all messages until nothing changes any more, without interventions."""
-    return deliver_until(space, cluster, lambda _: False)
+    return deliver_until(space, cluster, lambda _: False, paused)
 
 
 def deliver_until(
-    space: StateSpace, cluster: ClusterState, until: Callable[[ClusterState], bool]
+    space: StateSpace,
+    cluster: ClusterState,
+    until: Callable[[ClusterState], bool],
+    paused: tuple[int, ...] = (),
 ) -> ClusterState:
     """Deliver messages in a fixed order until the condition holds, without interventions.
 
-    Raises AssertionError if that leads to a fault.
+    The `paused` replicas do nothing. Raises AssertionError if that leads to a fault.
     """
     while not until(cluster):
         for position, event in space.events(cluster):
             if space.is_intervention(event) or position == ALL_REPLICAS:
+                continue
+            if space.ids[position] in paused:
                 continue
             after, fault = space.apply(cluster, position, event)
             assert not fault, fault

@@ -9,12 +9,25 @@ from tests.correctness.mutants import (
     links,
     logs,
     members,
+    reads,
     steps,
     transfers,
 )
 from tests.correctness.mutants.mutant import CATALOGUE, Mutant
 
-MODULES = (cards, clients, details, elections, leases, links, logs, members, steps, transfers)
+MODULES = (
+    cards,
+    clients,
+    details,
+    elections,
+    leases,
+    links,
+    logs,
+    members,
+    reads,
+    steps,
+    transfers,
+)
 
 
 def mutant_named(name: str) -> Mutant:

@@ -7,13 +7,11 @@ from raftpi.raft import (
     health,
     leadership_transfer,
     membership,
-    raft,
     read_index,
     replication,
     state,
 )
 from raftpi.raft.configuration import NO_CONFIGURATION, Configuration
-from raftpi.raft.messages import RequestReadIndexResponse
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 from tests.correctness.mutants.mutant import mutant
@@ -125,17 +123,6 @@ def proposals_in_transfer() -> None:
         return index
 
     replication.propose = propose
-
-
-@mutant("S", "the answer to a follower's read raises its commit index")
-def read_answer_commits() -> None:
-    original = read_index.on_request_read_index_response
-
-    def on_response(state: ReplicaState, message: RequestReadIndexResponse) -> None:
-        state.advance_commit(message.index)
-        original(state, message)
-
-    raft.MESSAGE_HANDLERS[RequestReadIndexResponse] = on_response
 
 
 @mutant("S", "what a replica answered before a restart that left it in doubt is counted")

@@ -2,10 +2,13 @@
 
 from dataclasses import replace
 
+import pytest
+
 from raftpi.raft.events import ConnectionLost, Propose, Read, TransferLeadership
 from raftpi.raft.messages import NO_ROUND, Heartbeat, RequestReadIndex, RequestReadIndexResponse
-from raftpi.raft.read_index import SERVES_READS_US
+from raftpi.raft.read_index import CONFIRMS_LEADER, SERVES_READS_US
 from raftpi.raft.ready import Role
+from raftpi.raft.replication import append_configuration
 from tests.unit.raft.bench import TIMING, Replica
 
 
@@ -191,7 +194,7 @@ def test_a_read_index_from_a_replica_that_does_not_lead_is_ignored() -> None:
     assert [(r.read_id, r.index) for r in replica.ready.reads] == [(7, 6)]
 
 
-def test_a_read_index_does_not_commit_entries() -> None:
+def test_a_read_index_does_not_commit_entries_of_another_term() -> None:
     replica = Replica(3, (1, 1), term=2)
     replica.receive_heartbeat(2, 2)
     ask(replica, 7)
@@ -232,6 +235,85 @@ def test_a_leader_confirms_a_followers_read_with_a_round_like_its_own() -> None:
     (answer,) = replica.take_sent(RequestReadIndexResponse)
     assert isinstance(answer, RequestReadIndexResponse)
     assert (answer.receiver, answer.request_id, answer.index) == (2, 44, 2)
+
+
+# --- a request that confirms the leader -------------------------------------------------------
+
+
+def is_answered_at_once(leader: Replica, sender: int) -> bool:
+    leader.do(RequestReadIndex(sender=sender, receiver=1, term=2, request_id=CONFIRMS_LEADER | 44))
+    return bool(leader.take_sent(RequestReadIndexResponse))
+
+
+@pytest.mark.parametrize(
+    ("voters", "outgoing", "confirming"),
+    [
+        ((1, 2, 3), (), [2, 3]),
+        ((1, 2, 3, 4), (), []),
+        ((1,), (), [2, 3, 4]),
+        ((1, 2, 4), (1, 2, 3), [2]),
+        ((2, 3, 4), (1, 2, 3), []),
+        ((2, 3), (), []),
+    ],
+)
+def test_a_request_needs_no_round_if_the_two_are_a_quorum(
+    voters: tuple[int, ...], outgoing: tuple[int, ...], confirming: list[int]
+) -> None:
+    replica = committed_leader(4)
+    log = replica.state.log
+    members = [
+        replace(one, voter=one.replica_id in voters, outgoing=one.replica_id in outgoing)
+        for one in log.cluster.members
+    ]
+    append_configuration(replica.state, replace(log.cluster, members=tuple(members)))
+    assert [peer for peer in (2, 3, 4) if is_answered_at_once(replica, peer)] == confirming
+
+
+def test_the_request_of_a_replica_that_is_no_member_needs_a_round() -> None:
+    assert not is_answered_at_once(committed_leader(), 9)
+
+
+def test_a_request_confirms_no_other_read_and_extends_no_lease() -> None:
+    replica = with_leases(committed_leader())
+    ask(replica, 7)
+    replica.now_us += 1_000
+    assert is_answered_at_once(replica, 2)
+    assert not replica.ready.reads
+    assert replica.raft.lease_until_us() == 0
+    assert replica.raft.quorum_silence_us(replica.now_us) == 1_000
+
+
+@pytest.mark.parametrize("answered", [0, 1])
+def test_a_repeated_request_may_confirm_the_leader_and_either_answer_counts(answered: int) -> None:
+    replica = follower(start_id=43)
+    ask(replica, 7)
+    ids = [request_of(replica).request_id]
+    replica.now_us += TIMING.heartbeat_us
+    replica.receive_heartbeat(2, 2, commit=1)
+    ids.append(request_of(replica).request_id)
+    assert ids == [44, 44 + 2**62]
+    index_from(replica, ids[answered], 5)
+    assert [(r.read_id, r.index) for r in replica.ready.reads] == [(7, 5)]
+
+
+def test_a_read_index_commits_an_entry_of_its_term_before_that_is_durable() -> None:
+    replica = follower()
+    replica.append(2, 2, (1, 1), [2, 2])
+    ask(replica, 7)
+    index_from(replica, request_of(replica).request_id, 2)
+    assert (replica.state.durability.durable_index, replica.state.commit_index) == (1, 2)
+
+
+def test_a_second_copy_of_an_answer_has_no_effect() -> None:
+    """The search relies on that when it drops answers."""
+    replica = follower()
+    ask(replica, 7)
+    request_id = request_of(replica).request_id
+    index_from(replica, request_id, 2)
+    replica.append(2, 2, (1, 1), [2])
+    before = replica.state.key()
+    index_from(replica, request_id, 2)
+    assert replica.state.key() == before
 
 
 # --- leases ---------------------------------------------------------------------------------

@@ -9,6 +9,9 @@ from raftpi.verification.search.scenarios import SCENARIOS, Scenario, learning, 
 from raftpi.verification.search.shorten import replay, shorten
 from raftpi.verification.search.state_space import StateSpace
 from raftpi.verification.search.walks import walk
+from tests.correctness.mutants import details
+from tests.correctness.mutants.catalogue import CATALOGUE
+from tests.correctness.mutants.caught import CAUGHT
 from tests.support.soak import soak_size
 from tests.unit.verification.search import bugs
 
@@ -49,6 +52,17 @@ def test_a_quick_scenario_shows_it(
 ) -> None:
     bug(monkeypatch)
     assert fault in fault_in(SCENARIOS[name])
+
+
+@pytest.mark.parametrize("name", [name for name in CATALOGUE if "[read-" in CAUGHT[name]])
+def test_a_read_on_a_follower_needs_each_condition(
+    name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    function, *texts = details.CHANGES[name]
+    monkeypatch.setattr(function, "__code__", details.changed_code(function, *texts))
+    scenario = SCENARIOS[CAUGHT[name].partition("[")[2].removesuffix("]")]
+    is_stale = CATALOGUE[name].kind == "L"
+    assert ("answers a read" if is_stale else "two entries were committed") in fault_in(scenario)
 
 
 @pytest.mark.slow

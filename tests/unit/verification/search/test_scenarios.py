@@ -2,6 +2,7 @@
 
 import pytest
 
+from raftpi.raft.messages import HeartbeatResponse
 from raftpi.verification.search.exhaustive import search
 from raftpi.verification.search.scenarios import SCENARIOS, Size
 from raftpi.verification.search.state_space import StateSpace
@@ -25,6 +26,16 @@ def check(name: str) -> None:
 @pytest.mark.parametrize("name", names(Size.QUICK))
 def test_no_order_of_events_breaks_a_promise(name: str) -> None:
     check(name)
+
+
+@pytest.mark.parametrize("name", ["read-election", "read-transfer", "read-late"])
+def test_quick_scenarios_answer_a_read_without_a_round(name: str) -> None:
+    scenario = SCENARIOS[name]
+    assert scenario.size is Size.QUICK
+    assert HeartbeatResponse in scenario.setting.lost and not scenario.setting.lease_reads
+    space = StateSpace(scenario.setting)
+    search(space, scenario.start(space), limit=200)
+    assert any(outcome.reads for record in space.records for outcome in record.outcomes.values())
 
 
 @pytest.mark.slow

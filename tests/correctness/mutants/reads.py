@@ -1,0 +1,86 @@
+"""Bugs of reads that a follower confirms. Each leaves out one condition."""
+
+from raftpi.raft import read_index
+from tests.correctness.mutants.details import mistake
+
+mistake(
+    "any_request_confirms",
+    "every request for a read index confirms the leader",
+    read_index._is_confirmed_by_sender,
+    "message.request_id & CONFIRMS_LEADER != 0",
+    "True",
+    "L",
+)
+mistake(
+    "two_are_a_quorum",
+    "a request confirms a leader although the two are no quorum",
+    read_index._is_confirmed_by_sender,
+    "is_quorum(state.cluster, (state.replica_id, message.sender))",
+    "True",
+    "L",
+)
+mistake(
+    "new_voters_confirm",
+    "a request confirms a leader without a majority of the old voters",
+    read_index._is_confirmed_by_sender,
+    "is_quorum(state.cluster, (state.replica_id, message.sender))",
+    "state.cluster.member(message.sender).voter"
+    " and sum(member.voter for member in state.cluster.members) <= 3",
+    "L",
+)
+mistake(
+    "known_doubt_confirms",
+    "a request confirms a leader that knows of its sender's doubt",
+    read_index._is_confirmed_by_sender,
+    "health.counts(state, message.sender)",
+    "True",
+    "L",
+)
+mistake(
+    "new_leader_answers_at_once",
+    "a request is answered before an entry of the leader's term is committed",
+    read_index._is_confirmed_by_sender,
+    "state.log.term_at(state.commit_index) == state.current_term",
+    "True",
+    "L",
+)
+mistake(
+    "request_in_doubt_confirms",
+    "a follower in doubt confirms its leader",
+    read_index._send_request,
+    "state.doubt_id == 0",
+    "True",
+    "L",
+)
+mistake(
+    "old_copy_confirms",
+    "a follower confirms its leader before a heartbeat has checked its log",
+    read_index._send_request,
+    "state.acknowledged_index > 0",
+    "True",
+    "L",
+)
+mistake(
+    "late_read_index_used",
+    "the answer to an earlier request serves later reads",
+    read_index.on_request_read_index_response,
+    "message.request_id & ~CONFIRMS_LEADER != state.reads.request_id",
+    "False",
+    "L",
+)
+mistake(
+    "read_answer_commits",
+    "a read index commits a follower's entry of another term",
+    read_index.on_request_read_index_response,
+    "state.log.term_at(message.index) == message.term",
+    "True",
+    "S",
+)
+mistake(
+    "stranger_confirms",
+    "a leader looks for the doubt of a replica that is no member",
+    read_index._is_confirmed_by_sender,
+    "message.sender in state.leadership.progress",
+    "True",
+    "V",
+)
