@@ -22,9 +22,11 @@ class CallTimes:
 
     def __init__(self) -> None:
         self.is_own_node_faster = True
+        # Until then, a value that the own node has returned may still be arriving from the leader.
+        self.copy_until_us = 0
         self._usual_us: dict[Hashable, int] = {}
         self._next_question_us = 0
-        self._gets_until_comparison = COMPARE_AFTER_COUNT
+        self._gets_until_comparison = 0
         self._pause_count = 0
 
     def record(self, kind: Hashable, took_us: int) -> None:

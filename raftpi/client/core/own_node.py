@@ -6,11 +6,13 @@ more voters, a leader lease, a slow core or a lagging node can reverse that. So 
 one that was faster when both were last asked, see `CallTimes`.
 """
 
-from raftpi.client.core.retries import ReadCall, RetryingCall, SendRequest
+from raftpi.client.core.retries import SLOW_BYTES_PER_S, ReadCall, RetryingCall, SendRequest
 from raftpi.transport.client_protocol import Reply, SuccessReply
 
 # The leader must have nearly all of a short timeout.
 LONGEST_WAIT_PERCENT = 5
+# Answers of the own node do not name the leader, which the next write needs. So it is asked.
+WHO_LEADS_PERIOD_US = 1_000_000
 
 
 class GetCall(ReadCall):
@@ -46,6 +48,8 @@ class OwnNodeGet(RetryingCall):
             super().received(endpoint, reply, now_us)
         if self.answer is not None and self._is_leader_asked and self._own_request_id is not None:
             self._times.compared(is_own_node_faster=is_own)
+            copy_us = len(self.answer.body) * 1_000_000 // SLOW_BYTES_PER_S
+            self._times.copy_until_us = now_us + copy_us if is_own else 0
 
     def lost(self, endpoint: str, now_us: int, reason: str = "") -> None:
         if endpoint == self._nodes.own_socket:
@@ -61,16 +65,31 @@ class OwnNodeGet(RetryingCall):
         return sends + super()._requests(now_us)
 
     def _choose(self, now_us: int) -> list[SendRequest]:
-        """Return the request to the own node, if there is one, and set how long to wait for it."""
+        """Return the requests to the own node, if any, and set how long to wait for it."""
         self._has_chosen = True
         socket = self._nodes.own_socket
         # The socket checks no key, so a key with rights must go on asking the leader.
         if socket == self._leader_endpoint() or not self._nodes.latest.may_read_all:
             return []
-        if not self._times.take_comparison():
-            if not self._times.is_own_node_faster:
-                return []
-            longest_us = (self._deadline_us - now_us) * LONGEST_WAIT_PERCENT // 100
-            self._wait_until_us = now_us + min(self._times.late_us(OwnNodeGet), longest_us)
+        wait_us = self._wait_us(now_us)
+        if wait_us is None:
+            return []
+        self._wait_until_us = now_us + wait_us
+        sends = []
+        if now_us >= self._nodes.leader_due_us:
+            self._nodes.leader_due_us = now_us + WHO_LEADS_PERIOD_US
+            sends.append(self._discover(socket, now_us))
         self._own_request_id, self._own_asked_us = self._next_id(), now_us
-        return [SendRequest(endpoint=socket, request=self._call.request(self._own_request_id))]
+        request = self._call.request(self._own_request_id)
+        return [*sends, SendRequest(endpoint=socket, request=request)]
+
+    def _wait_us(self, now_us: int) -> int | None:
+        """Return for how long only the own node is asked, or None if it is not asked at all."""
+        longest_us = (self._deadline_us - now_us) * LONGEST_WAIT_PERCENT // 100
+        if now_us < self._times.copy_until_us:  # copies that nobody waits for could fill the link
+            return longest_us
+        if self._times.take_comparison():
+            return 0
+        if self._times.is_own_node_faster:
+            return min(self._times.late_us(OwnNodeGet), longest_us)
+        return None

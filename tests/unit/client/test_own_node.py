@@ -25,6 +25,7 @@ class Program(Caller):
 
     def __init__(self, latest=None):
         super().__init__([LEADER, OWN, at(3)], lambda: False, latest, Random(1))
+        self.leader = 1
         self.takes_ms = {OWN: 20, LEADER: 40}
         self.reply = {OWN: done, LEADER: done}
         self.calls, self.questions_ms = [], []
@@ -42,7 +43,7 @@ class Program(Caller):
     def send_frame(self, endpoint, request_id, frame, now_us):
         if isinstance(unpack_request(frame), DiscoverRequest):
             node_id = 2 if endpoint == OWN else int(endpoint[-1])
-            reply, delay_ms = CallHarness.discovery(request_id, node_id, 1), 1
+            reply, delay_ms = CallHarness.discovery(request_id, node_id, self.leader), 1
             self.questions_ms += [(now_us - self._began_us) // 1000] * (endpoint == LEADER)
         else:
             reply, delay_ms = self.reply[endpoint](request_id), self.takes_ms[endpoint]
@@ -76,7 +77,8 @@ class Program(Caller):
 @pytest.fixture
 def program():
     program = Program()
-    assert (program.call_ms(), program.calls) == (21, [OWN])
+    assert (program.call_ms(), program.calls) == (21, [OWN, LEADER])
+    assert program.call_ms() == 20
     return program
 
 
@@ -94,6 +96,25 @@ def test_a_frozen_own_node_costs_one_wait_for_all_threads_and_is_used_again(prog
     assert other.call_ms() == 41
     program.takes_ms[OWN] = 20
     assert program.gets_ms(COMPARE_AFTER_COUNT + 1)[-1] == 20
+
+
+def test_a_new_program_does_not_wait_for_a_frozen_own_node():
+    program = Program()
+    program.takes_ms[OWN] = NEVER
+    assert program.gets_ms(2) == [41, 40]
+
+
+def test_copies_of_a_large_value_do_not_fill_the_link_to_the_leader(program):
+    program.reply[OWN] = lambda number: replace(done(number), body=bytes(1_000_000))
+    program.takes_ms = {OWN: 50, LEADER: 2000}
+    assert sum(program.gets_ms(200)) == 10_000
+    assert program.calls.count(LEADER) == 1
+
+
+def test_a_program_that_only_reads_learns_of_a_new_leader(program):
+    program.leader = 3
+    program.gets_ms(51)
+    assert program.nodes.leader == 3
 
 
 def test_each_lost_packet_delays_only_one_get(program):
