@@ -33,6 +33,8 @@ class LedPublisher:
     def __init__(self, runtime: Path) -> None:
         """Listen in this directory. If that is impossible, `listener` is None."""
         self._subscribers: list[socket.socket] = []
+        # A new one for each message would map and unmap its large buffer.
+        self._packer = msgpack.Packer()
         self.listener: socket.socket | None = None
         path = runtime / SOCKET_NAME
         try:
@@ -61,7 +63,7 @@ class LedPublisher:
 
     def publish(self, status: LedStatus) -> None:
         """Send a status. Disconnect a subscriber whose queue is full: all in it is outdated."""
-        data = msgpack.packb(status)
+        data = self._packer.pack(status)
         for subscriber in self._subscribers.copy():
             try:
                 subscriber.send(data, socket.MSG_NOSIGNAL)

@@ -1,10 +1,8 @@
 """Deliver messages and heartbeats. A failure is returned as a text that contains no secret."""
 
 import base64
-import http.client
 import os
 import signal
-import ssl
 import subprocess
 import threading
 from contextlib import closing
@@ -66,6 +64,10 @@ def _request(url: str, body: bytes | None) -> str:
 
 
 def _exchange(url: str, body: bytes | None, connected: threading.Event) -> str:
+    # Most runs send nothing, and these imports are slow.
+    import http.client
+    import ssl
+
     # urllib would follow a redirect without the body, and report success.
     parts = urlsplit(url)
     headers = {"User-Agent": "raftpi", "Content-Type": "text/plain; charset=utf-8"}
