@@ -14,6 +14,8 @@ from raftpi.status import Condition, NodeStatus
 
 # A node publishes its status several times a second. If the last one is older, the node hangs.
 HUNG_AFTER_US = 400_000
+# How often a node repeats its status for subscribers that need only changes.
+IDLE_PERIOD_US = 2_000_000
 # A node is cut off if it has had no leader and no quorum for this many of its longest election
 # timeouts.
 CUT_OFF_TIMEOUT_COUNT = 3

@@ -89,6 +89,7 @@ async def events(request: Request) -> Response:
             "write": [prefix.decode() for prefix in rights.write],
         }
     permissions = json.dumps(can, separators=(",", ":"))
+    await gateway_of(request).feed.refresh()
     return EventStream(request.app.state.subscribers, permissions, rights)
 
 

@@ -33,7 +33,7 @@ IDENTIFY_S, MAX_IDENTIFY_S = 10.0, 3600.0
 async def status(request: Request) -> Response:
     """Return the status of the board's own node, with those of all nodes in `nodes`."""
     feed = gateway_of(request).feed
-    feed.update()
+    await feed.refresh()
     return JsonResponse(feed.all_statuses())
 
 
@@ -113,9 +113,9 @@ async def readiness(request: Request) -> Response:
 
 
 async def node_readiness(request: Request) -> Response:
-    """Report whether the board's own node is ready. Needs no token, and never waits."""
+    """Report whether the board's own node is ready. Needs no token, and waits for no other."""
     feed = gateway_of(request).feed
-    feed.update()
+    await feed.refresh(only_own=True)
     if reason := why_not_ready(feed.own_status()):
         raise Problem(503, reason, "failed")
     return JsonResponse({"status": "ready"})

@@ -37,6 +37,7 @@ from raftpi.formats.json_documents import (
     cluster_document,
     leader_of,
 )
+from raftpi.health.status_led import IDLE_PERIOD_US
 from raftpi.rights import Rights
 from raftpi.status import NodeStatus
 from raftpi.web.health_check import HealthCheck
@@ -46,6 +47,8 @@ from raftpi.web.watches import SharedWatches
 # Nodes publish their status up to thirty times a second. The feed reads it less often, and even
 # less while no dashboard is open.
 POLL_S, IDLE_POLL_S = 0.05, 0.2
+# The feed is idle when nobody has looked for this long. The nodes then send only changes.
+IDLE_AFTER_US = 1_000_000
 # How long a request waits for the end of an election, and how often it looks. Health checks usually
 # give up after a second.
 ELECTION_WAIT_S, ELECTION_POLL_S = 0.5, 0.01
@@ -91,8 +94,17 @@ class DashboardFeed:
         home: int,
         clock_us: Callable[[], int],
         publish: Callable[[str, str], None] = lambda event, data: None,
+        need_only_changes: Callable[[bool], None] | None = None,
     ) -> None:
-        """`home` is the id of the board's own node."""
+        """`home` is the id of the board's own node.
+
+        `need_only_changes` tells the nodes whether the feed is idle. Without it, it never is.
+        """
+        self._need_only_changes = need_only_changes
+        self._is_idle = False
+        self._looked_us = clock_us()
+        # The nodes that have sent nothing since the feed was last idle, and when that was.
+        self._idle_us: dict[int, int] = {}
         self.publish = publish
         self.drill: Callable[[], DrillState | None] = lambda: None
         self.has_subscribers = False
@@ -155,6 +167,19 @@ class DashboardFeed:
         quorum = self.cluster()["quorum"]
         return isinstance(quorum, dict) and bool(quorum["has"])
 
+    async def refresh(self, *, only_own: bool = False) -> None:
+        """Get the current statuses, or only that of the board's own node.
+
+        If the feed was idle, this waits until each node has answered or counts as offline.
+        """
+        while True:
+            self._looked_us = self._clock_us()
+            self.update()
+            wanted = [self._home] if only_own else self._views
+            if not any(one in self._idle_us and self._views[one].is_online for one in wanted):
+                return
+            await asyncio.sleep(ELECTION_POLL_S)
+
     async def wait_for_leader(self) -> NodeStatus | None:
         """Return the leader by the newest statuses, or None.
 
@@ -163,7 +188,7 @@ class DashboardFeed:
         """
         loop = asyncio.get_running_loop()
         until_s = loop.time() + ELECTION_WAIT_S
-        self.update()
+        await self.refresh()
         while self.leader() is None and self.has_quorum() and loop.time() < until_s:
             await asyncio.sleep(ELECTION_POLL_S)
             self.update()
@@ -199,7 +224,10 @@ class DashboardFeed:
             status = newest.get(node_id, before.status)
             if node_id in newest:
                 self._received_us[node_id] = now_us
-            age_us = now_us - self._received_us[node_id]
+                self._idle_us.pop(node_id, None)
+            if self._is_idle and (before.is_online or node_id in newest):
+                self._idle_us[node_id] = now_us
+            age_us = now_us - self._current_us(node_id)
             views[node_id] = view = NodeView(status, age_us, self._source.connected(node_id))
             self._record_changes(node_id, before, view, now_us)
         self._views = views
@@ -211,6 +239,17 @@ class DashboardFeed:
         if self.has_subscribers:
             self._publish_cluster(now_us)
         self._publish_drill(now_us)
+        if self._need_only_changes is not None:
+            self._is_idle = not self.has_subscribers and now_us - self._looked_us >= IDLE_AFTER_US
+            self._need_only_changes(self._is_idle)
+
+    def _current_us(self, node_id: int) -> int:
+        """Return when the status of a node was last known to be current.
+
+        While the feed is idle, silence means that nothing has changed, until a repetition is due.
+        """
+        received_us = self._received_us[node_id]
+        return min(self._idle_us.get(node_id, received_us), received_us + IDLE_PERIOD_US)
 
     def _record_changes(self, node_id: int, before: NodeView, now: NodeView, now_us: int) -> None:
         if now.status is None:

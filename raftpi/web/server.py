@@ -108,7 +108,7 @@ async def _serve(gateway: "BoardGateway", loaded: Config, journal: Journal) -> N
     listener = open_listener(config.web.listen)
 
     def stop(_number: int, _frame: object) -> None:
-        server.should_exit = True
+        server.stop()
 
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, stop)
@@ -168,8 +168,14 @@ def open_gateway(config: Config, path: Path) -> BoardGateway:
     drills = Drills(
         lambda: _open_client(gateway.config, key), lambda: _open_statuses(gateway.config, key)
     )
-    statuses = _open_statuses(config, key)
-    feed = DashboardFeed(statuses, _infos(config), config.node.id, clock.now_us)
+    statuses = _open_statuses(config, key, may_idle=True)
+    feed = DashboardFeed(
+        statuses,
+        _infos(config),
+        config.node.id,
+        clock.now_us,
+        need_only_changes=statuses.need_only_changes,
+    )
     feed.drill = drills.current
     gateway = BoardGateway(
         config=config,
@@ -189,8 +195,8 @@ def _open_client(config: Config, key: ClientKey | None) -> AsyncClient:
     return AsyncClient(ordered, timeout_s=TIMEOUT_S, key=key)
 
 
-def _open_statuses(config: Config, key: ClientKey | None) -> StatusFeeds:
-    return StatusFeeds(_endpoints(config, "status"), current_credentials(key))
+def _open_statuses(config: Config, key: ClientKey | None, *, may_idle: bool = False) -> StatusFeeds:
+    return StatusFeeds(_endpoints(config, "status"), current_credentials(key), may_idle=may_idle)
 
 
 def _infos(config: Config) -> dict[int, NodeInfo]:
@@ -360,6 +366,19 @@ class Server(uvicorn.Server):
     """A uvicorn server that ends in bounded time, and leaves the signals to `run`."""
 
     before_shutdown: Callable[[], None]
+    _sleep: "asyncio.Task[None] | None" = None
+
+    def stop(self) -> None:
+        """Begin to shut down. A signal handler or another thread may call this."""
+        self.should_exit = True
+        if self._sleep is not None and not self._sleep.done():
+            self._sleep.get_loop().call_soon_threadsafe(self._sleep.cancel)
+
+    async def main_loop(self) -> None:
+        """Renew the header Date every second. uvicorn's own loop wakes up ten times as often."""
+        while not await self.on_tick(0):
+            self._sleep = asyncio.create_task(asyncio.sleep(1))
+            await asyncio.wait([self._sleep])
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Wait for the open requests, at most `SHUTDOWN_S`. Event streams are ended at once."""

@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from raftpi.daemon.loop import LED_SLACK_US, PUBLISH_PERIOD_US, PublishSchedule
-from raftpi.health.status_led import HUNG_AFTER_US
+from raftpi.health.status_led import HUNG_AFTER_US, IDLE_PERIOD_US
 
 HEARTBEAT_US = 50_000
 
@@ -53,3 +53,29 @@ def test_the_longest_turn_of_a_slow_board_does_not_look_like_a_hang():
     found = published_ms(PublishSchedule(LED_SLACK_US), (), leads=False)
     longest_turn_ms = 12 * 12
     assert (max(b - a for a, b in pairwise(found)) + longest_turn_ms) * 1000 < HUNG_AFTER_US
+
+
+def test_a_new_lease_can_wait_while_the_last_one_outlasts_its_status():
+    schedule = PublishSchedule(LED_SLACK_US)
+    assert schedule.is_due(("same",), 1_000_000, 250_000, 0)
+    assert not schedule.is_due(("same",), 1_250_000, 250_000, 1000)
+    assert schedule.deadline_us == PUBLISH_PERIOD_US + LED_SLACK_US
+
+
+def test_who_needs_only_changes_gets_headlines_and_commits_but_no_leases():
+    schedule = PublishSchedule()
+    schedule.restart(only_changes=True)
+    assert published_ms(schedule, range(0, 1000, 50), leads=True) == [0]
+    assert schedule.deadline_us == IDLE_PERIOD_US
+    assert schedule.is_due(("other",), 0, HEARTBEAT_US, 1_000_000)
+    assert not schedule.is_due(("other",), 0, HEARTBEAT_US, 1_000_001, commit_index=1)
+    assert schedule.deadline_us == 1_000_000 + PUBLISH_PERIOD_US
+    assert schedule.is_due(("other",), 0, HEARTBEAT_US, schedule.deadline_us, commit_index=1)
+
+
+def test_a_status_is_due_at_once_when_somebody_looks():
+    schedule = PublishSchedule()
+    schedule.restart(only_changes=True)
+    schedule.is_due(("same",), 0, HEARTBEAT_US, 0)
+    schedule.restart(only_changes=False)
+    assert published_ms(schedule, (0,), leads=False) == list(range(0, 1000, 100))

@@ -121,3 +121,27 @@ def try_to_bind(context: Context, endpoint: str) -> StatusPublisherSocket | None
         return StatusPublisherSocket(context, bind=endpoint)
     except StorageFailure:
         return None
+
+
+def wait_for_need(feed: StatusPublisherSocket, *, only_changes: bool) -> None:
+    wait_for(lambda: received(feed) and feed.needs_only_changes == only_changes, feed.pollables())
+
+
+def test_changes_are_enough_only_while_all_subscribers_say_so(context: Context) -> None:
+    feed = StatusPublisherSocket(context, bind=ANY_PORT)
+    gateway = StatusSubscriber(context, {}, may_idle=True)
+    gateway.need_only_changes(True)
+    gateway.follow({1: feed.endpoint})
+    wait_for_need(feed, only_changes=True)
+    ordinary = StatusSubscriber(context, {1: feed.endpoint})
+    wait_for_need(feed, only_changes=False)
+    ordinary.close()
+    wait_for_need(feed, only_changes=True)
+    for only_changes in (False, True):
+        gateway.need_only_changes(only_changes)
+        wait_for_need(feed, only_changes=only_changes)
+    gateway.close()
+    wait_for(lambda: not received(feed), feed.pollables())
+    ordinary = StatusSubscriber(context, {1: feed.endpoint})
+    wait_for(lambda: received(feed), feed.pollables())
+    assert not feed.needs_only_changes

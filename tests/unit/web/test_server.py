@@ -165,7 +165,7 @@ def test_the_process_ends_although_a_request_does_not(
         connection.sendall(b"GET / HTTP/1.1\r\nHost: pi1\r\n\r\n")
         assert received.wait(10)
         began_s = time.monotonic()
-        server.should_exit = True
+        server.stop()
         thread.join(10)
     assert not thread.is_alive()
     assert time.monotonic() - began_s >= 0.2
