@@ -25,7 +25,7 @@ Notify = Callable[[str], object]
 Warn = Callable[[str], None]
 
 # How many watchdog pings are sent per watchdog interval. A loop may stall for the interval less the
-# time since its last ping: of 8 s, at least 7 s remain for a slow board.
+# time since its last ping: of 8 s, almost 7 s remain for a slow board.
 PINGS_PER_INTERVAL = 8
 
 

@@ -115,7 +115,7 @@ async def readiness(request: Request) -> Response:
 async def node_readiness(request: Request) -> Response:
     """Report whether the board's own node is ready. Needs no token, and waits for no other."""
     feed = gateway_of(request).feed
-    await feed.refresh(only_own=True)
+    await feed.refresh(feed.own_status)
     if reason := why_not_ready(feed.own_status()):
         raise Problem(503, reason, "failed")
     return JsonResponse({"status": "ready"})

@@ -167,16 +167,16 @@ class DashboardFeed:
         quorum = self.cluster()["quorum"]
         return isinstance(quorum, dict) and bool(quorum["has"])
 
-    async def refresh(self, *, only_own: bool = False) -> None:
-        """Get the current statuses, or only that of the board's own node.
+    async def refresh(self, only: Callable[[], NodeStatus | None] | None = None) -> None:
+        """Get the current statuses, or `only` that of `own_status` or `leader`.
 
         If the feed was idle, this waits until each node has answered or counts as offline.
         """
         while True:
             self._looked_us = self._clock_us()
             self.update()
-            wanted = [self._home] if only_own else self._views
-            if not any(one in self._idle_us and self._views[one].is_online for one in wanted):
+            old = [v.status for i, v in self._views.items() if i in self._idle_us and v.is_online]
+            if not old or (only is not None and only() not in old):
                 return
             await asyncio.sleep(ELECTION_POLL_S)
 
@@ -188,7 +188,7 @@ class DashboardFeed:
         """
         loop = asyncio.get_running_loop()
         until_s = loop.time() + ELECTION_WAIT_S
-        await self.refresh()
+        await self.refresh(self.leader)
         while self.leader() is None and self.has_quorum() and loop.time() < until_s:
             await asyncio.sleep(ELECTION_POLL_S)
             self.update()

@@ -57,7 +57,7 @@ async def metrics(request: Request) -> Response:
 
     feed, state = gateway_of(request).feed, request.app.state
     health = await feed.health.recent(gateway_of(request).client)
-    await feed.refresh(only_own=True)
+    await feed.refresh(feed.own_status)
     text = metrics_text(feed.own_status(), health, state.request_counts, state.subscribers.count)
     return Response(text, headers={"Content-Type": CONTENT_TYPE_LATEST})
 

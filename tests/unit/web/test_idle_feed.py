@@ -51,7 +51,7 @@ def test_a_hung_node_stays_offline_when_the_last_dashboard_closes() -> None:
 @pytest.mark.parametrize("only_own", [False, True])
 def test_the_first_request_waits_until_the_nodes_answer_or_are_offline(only_own: bool) -> None:
     async def ask() -> None:
-        request = asyncio.create_task(cluster.feed.refresh(only_own=only_own))
+        request = asyncio.create_task(cluster.feed.refresh(cluster.feed.own_status if only_own else None))
         await asyncio.sleep(0)
         assert not request.done()
         assert not cluster.needs[-1]
@@ -64,3 +64,16 @@ def test_the_first_request_waits_until_the_nodes_answer_or_are_offline(only_own:
     cluster = IdleCluster()
     asyncio.run(ask())
     assert cluster.warnings() == ([] if only_own else ["pi3 is offline"])
+
+
+def test_a_health_check_waits_for_the_leader_but_not_for_a_silent_follower() -> None:
+    async def ask() -> None:
+        request = asyncio.create_task(cluster.feed.wait_for_leader())
+        await asyncio.sleep(0)
+        assert not request.done()
+        cluster.publish(leader)
+        assert await asyncio.wait_for(request, 30) == leader
+
+    cluster = IdleCluster()
+    leader = cluster.feed.leader()
+    asyncio.run(ask())
