@@ -11,6 +11,8 @@ from raftpi.transport.client_protocol import Reply, SuccessReply
 
 # The leader must have nearly all of a short timeout.
 LONGEST_WAIT_PERCENT = 5
+# Copies of large values that nobody waits for could fill the link to the leader.
+WAIT_DURING_COPY_US = 500_000
 # Answers of the own node do not name the leader, which the next write needs. So it is asked.
 WHO_LEADS_PERIOD_US = 1_000_000
 
@@ -76,7 +78,7 @@ class OwnNodeGet(RetryingCall):
             return []
         self._wait_until_us = now_us + wait_us
         sends = []
-        if now_us >= self._nodes.leader_due_us:
+        if now_us >= self._nodes.leader_due_us and self._times.is_own_node_faster:
             self._nodes.leader_due_us = now_us + WHO_LEADS_PERIOD_US
             sends.append(self._discover(socket, now_us))
         self._own_request_id, self._own_asked_us = self._next_id(), now_us
@@ -86,8 +88,8 @@ class OwnNodeGet(RetryingCall):
     def _wait_us(self, now_us: int) -> int | None:
         """Return for how long only the own node is asked, or None if it is not asked at all."""
         longest_us = (self._deadline_us - now_us) * LONGEST_WAIT_PERCENT // 100
-        if now_us < self._times.copy_until_us:  # copies that nobody waits for could fill the link
-            return longest_us
+        if now_us < self._times.copy_until_us:
+            return min(WAIT_DURING_COPY_US, longest_us)
         if self._times.take_comparison():
             return 0
         if self._times.is_own_node_faster:

@@ -109,12 +109,20 @@ def test_copies_of_a_large_value_do_not_fill_the_link_to_the_leader(program):
     program.takes_ms = {OWN: 50, LEADER: 2000}
     assert sum(program.gets_ms(200)) == 10_000
     assert program.calls.count(LEADER) == 1
+    program.takes_ms = {OWN: NEVER, LEADER: 40}
+    assert program.call_ms(timeout_ms=60_000) == 540
 
 
 def test_a_program_that_only_reads_learns_of_a_new_leader(program):
     program.leader = 3
     program.gets_ms(51)
     assert program.nodes.leader == 3
+
+
+def test_an_own_node_that_is_cut_off_is_not_asked_who_leads(program):
+    program.takes_ms[OWN], program.leader = NEVER, 3
+    program.gets_ms(100)
+    assert program.nodes.leader == 1
 
 
 def test_each_lost_packet_delays_only_one_get(program):
