@@ -51,7 +51,9 @@ def test_a_hung_node_stays_offline_when_the_last_dashboard_closes() -> None:
 @pytest.mark.parametrize("only_own", [False, True])
 def test_the_first_request_waits_until_the_nodes_answer_or_are_offline(only_own: bool) -> None:
     async def ask() -> None:
-        request = asyncio.create_task(cluster.feed.refresh(cluster.feed.own_status if only_own else None))
+        request = asyncio.create_task(
+            cluster.feed.refresh(cluster.feed.own_status if only_own else None)
+        )
         await asyncio.sleep(0)
         assert not request.done()
         assert not cluster.needs[-1]
