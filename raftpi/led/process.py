@@ -114,7 +114,13 @@ class LedTracker:
         self._status = None
 
     def received(self, status: NodeStatus | LedStatus, now_us: int) -> None:
-        """Note a new status."""
+        """Note a new status, unless it is late and would bring back a lease that has ended."""
+        old = self._status
+        if old is not None and 0 < status.lease_us < old.lease_us <= now_us - self._received_us:
+            # Without a renewal, the lease shrinks by exactly as much as the silence grows.
+            grown_us = status.quorum_silence_us - old.quorum_silence_us
+            if old.lease_us - status.lease_us == grown_us:
+                return
         self._status = status
         self._received_us = now_us
 

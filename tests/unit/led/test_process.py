@@ -479,3 +479,14 @@ def test_a_bad_configuration_has_its_exit_code(tmp_path: Path) -> None:
     code, errors = run_led(config, {"GPIOZERO_PIN_FACTORY": "mock"})()
     assert code == 10
     assert "lamp.red" in errors
+
+
+@pytest.mark.parametrize(("silence_us", "led"), [(2_650_000, ELECTION), (0, LEADER)])
+def test_only_a_renewal_makes_the_led_blue_again_after_its_lease(silence_us, led):
+    leading = LEADING._replace(election_max_us=6_000_000, silent=(), identify_us=0, needs_person="")
+    tracker = LedTracker()
+    tracker.connected()
+    tracker.received(leading._replace(lease_us=140_000, quorum_silence_us=2_520_000), 0)
+    assert tracker.led(150_000) == ELECTION
+    tracker.received(leading._replace(lease_us=10_000, quorum_silence_us=silence_us), 160_000)
+    assert tracker.led(160_000) == led
