@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench import results
+from bench import on_a_board, results
 from bench.rows import MEMORY_PUT_COUNT, ROWS
 
 ROOT = Path(__file__).parents[1]
@@ -38,6 +38,9 @@ class Line(NamedTuple):
 
 PUT = Line("one write", "put")
 READ = Line("one linearizable read", "read")
+BOARD = on_a_board.PROFILE
+BOARD_READ = Line(READ.title, "get", profile=BOARD)
+AT_LOSS = f"99th percentile at {on_a_board.LOSS * 100:g} % loss"
 PUTS_16 = Line("writes per second, 16 clients", "puts16")
 PUTS_500 = Line("writes per second, 500 clients", "puts500")
 PUT_COST = Line("leader's processor time for a write, 1 client", "put", "leader_us")
@@ -49,7 +52,23 @@ SILENT_WIFI = Line("failover, leader silent, both with 1.5 s (`wifi`)", "silent-
 MEMORY = Line(f"memory of a node after {MEMORY_PUT_COUNT:,} writes", "memory")
 IDLE = Line("idle use of one core, with raftpi's LED service", "idle")
 TABLES = {
-    "headline": (PUT, READ, PUTS_16, SILENT_EQUAL, MEMORY),
+    "headline": (
+        PUT,
+        BOARD_READ._replace(title="one linearizable read on a follower's board, simulated Wi-Fi"),
+        READ._replace(title="the same beside the leader, without a network"),
+        PUTS_16,
+        SILENT_EQUAL,
+        MEMORY,
+    ),
+    "board": (
+        BOARD_READ,
+        Line("`update`: a read and a conditional write", "update", profile=BOARD),
+        PUT._replace(profile=BOARD),
+        Line("get a lock and release it", "lock", profile=BOARD),
+        Line("from a write to its event on the other follower's board", "event", profile=BOARD),
+        Line(f"one read, {AT_LOSS}", "get", "lossy_p99_ms", BOARD),
+        Line(f"one write, {AT_LOSS}", "put", "lossy_p99_ms", BOARD),
+    ),
     "programs": (
         CLIENT_PUT,
         ASYNC_PUTS,
@@ -115,7 +134,7 @@ def table(found: results.Results, lines: Sequence[Line]) -> list[str]:
     """Return a Markdown table of medians, ranges and ratios, and notes on what went wrong."""
     text = ["| | raftpi | etcd | raftpi ÷ etcd |", "|---|---|---|---|"]
     for line in lines:
-        unit = UNITS.get(line.figure, ROWS[line.row].unit)
+        unit = "ms" if line.profile == BOARD else UNITS.get(line.figure, ROWS[line.row].unit)
         ours, theirs = (found[line.profile][line.row][s].get(line.figure, []) for s in SYSTEMS)
         text.append(
             f"| {line.title} | {_cell(ours, unit)} | {_cell(theirs, unit)} "
@@ -157,8 +176,9 @@ def updated(page: Path) -> str:
 
 def _round_count(found: results.Results, line: Line) -> int:
     """Rounds that failed count too: they have a note of their own."""
+    repeat_count = 1 if line.profile == BOARD else ROWS[line.row].repeat_count
     return min(
-        len(x.get("value", [])) // ROWS[line.row].repeat_count + len(x.get("failures", []))
+        len(x.get("value", [])) // repeat_count + len(x.get("failures", []))
         for x in found[line.profile][line.row].values()
     )
 

@@ -5,7 +5,7 @@ import re
 import pytest
 
 import raftpi
-from bench import report, results
+from bench import on_a_board, report, results
 from bench.rows import PROFILES
 
 
@@ -27,7 +27,8 @@ def test_the_page_names_the_versions_that_were_measured() -> None:
 def test_the_pages_show_every_row_that_is_measured() -> None:
     names = [x[2] for page in report.PAGES for x in report.MARKED.finditer(page.read_text())]
     shown = {(line.profile, line.row) for name in names for line in report.TABLES.get(name, ())}
-    assert shown == {(name, row) for name, profile in PROFILES.items() for row in profile.rows}
+    compared = {(name, row) for name, profile in PROFILES.items() for row in profile.rows}
+    assert shown == compared | {(on_a_board.PROFILE, row) for row in on_a_board.ROWS}
 
 
 def test_a_table_has_medians_ranges_ratios_elections_and_failures() -> None:
