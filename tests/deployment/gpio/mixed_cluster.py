@@ -21,7 +21,7 @@ VIRTUAL_BOARDS = (1, 2)
 # The default pins of the Ansible role.
 PI_LED = LedPins(red=17, green=27, blue=22)
 CLIENT = "gpio"
-PLAY_LIMIT_S = 900
+PLAY_LIMIT_S = 1800
 COMMAND_LIMIT_S = 120
 
 

@@ -15,13 +15,13 @@ from tests.deployment.gpio.led_monitor import LedMonitor
 from tests.deployment.gpio.mixed_cluster import PI, PI_LED, MixedCluster
 from tests.support.waiting import WaitTimeout
 
-# The playbook takes eight minutes on the emulated Pi, so `make service` runs this, and CI does not.
+# The playbook takes 12 minutes on the emulated Pi, so `make service` runs this, and CI does not.
 pytestmark = [
     pytest.mark.root,
     pytest.mark.gpio,
     pytest.mark.boards,
     pytest.mark.soak,
-    pytest.mark.limit_s(1500),
+    pytest.mark.limit_s(2400),
 ]
 
 ELECTION_S = 6.0
