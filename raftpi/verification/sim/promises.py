@@ -99,11 +99,11 @@ def _find_missing_entries(term: int, index: int, state: ReplicaState, log: Durab
 
     The batch that an acknowledgement waited for may have been written together with a later one, in
     which the leader of a later term replaces those entries. Then it is enough that the disk held
-    them once.
+    them once. Before that later batch is written, only the disk still has the acknowledged entries.
     """
     if term < log.hard_state.term:
         is_held = index <= max(log.longest_index, log.last_index)
-    elif index < state.log.snapshot_index:
+    elif index < state.log.snapshot_index or term < state.current_term:
         is_held = index <= log.last_index
     else:
         is_held = log.holds(index, state.log.term_at(index))
