@@ -65,6 +65,7 @@ def test_the_table_says_of_each_mutant_what_finds_it() -> None:
     assert "| real and pre-vote replies confused | S | `test_a_pre_vote_is_no_vote` |" in rows
 
 
+@pytest.mark.slow
 def test_a_wrapper_that_no_longer_fits_is_not_counted_as_caught(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

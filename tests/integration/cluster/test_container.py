@@ -88,6 +88,7 @@ def test_node_gateway_and_command_work_without_a_file_and_log_json(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["node", "web"])
+@pytest.mark.slow
 def test_a_mistake_in_the_configuration_is_logged_as_json(tmp_path, command):
     path = tmp_path / "raftpi.toml"
     path.write_text('[log]\nformat = "json"\nlevel = "loud"\n')

@@ -144,6 +144,7 @@ def test_each_kind_of_damage_is_reported_with_exit_code_file_and_offset(
         assert len(list(client.list("key"))) == 2 * KEY_COUNT
 
 
+@pytest.mark.slow
 def test_a_directory_in_use_ends_the_second_daemon_with_11(single: LocalCluster) -> None:
     data = Path(single.node(1).data)
     with (data / "lock").open("r+") as lock:

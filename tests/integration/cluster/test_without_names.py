@@ -128,6 +128,7 @@ def test_one_name_is_enough_to_find_and_store_all_boards(key, names):
     assert stored(key) == [RIGHT] * 3
 
 
+@pytest.mark.slow
 def test_one_address_is_enough(cluster, key, names):
     with Client(f"{RIGHT}:{cluster.base_port + 102}", key=key, timeout_s=20) as client:
         client.put("heater", "on")

@@ -133,6 +133,7 @@ def start(release: Version, directory: Path, exit_code: int) -> str:
     return done.stderr
 
 
+@pytest.mark.slow
 def test_a_node_refuses_the_snapshot_and_loses_nothing(release: Version, tmp_path: Path) -> None:
     """The log has only old entries again: the others are in the snapshots."""
     data = tmp_path / "data"

@@ -54,6 +54,7 @@ def test_promtool_comes_from_the_package_that_has_it(make_test, tmp_path, packag
     assert (tmp_path / ".venv/bin/promtool").exists()
 
 
+@pytest.mark.slow
 def test_a_missing_program_is_named_in_the_last_lines_and_fails_in_ci(pytester, monkeypatch):
     pytester.makeconftest((ROOT / "tests/conftest.py").read_text())
     shutil.copy(ROOT / "tests/support/programs.py", pytester.path)

@@ -85,6 +85,7 @@ def remove(leader):
 
 
 @pytest.mark.parametrize("hand_over", [stop, transfer, remove])
+@pytest.mark.slow
 def test_the_follower_that_is_ready_takes_over(restarts, hand_over):
     Program(restarts.programs)
     restarts.restart(restarts.first)

@@ -42,6 +42,7 @@ def test_a_replica_that_differs_is_told(boards):
         ("cut", 1, 10, 10),
     ],
 )
+@pytest.mark.slow
 def test_what_comes_and_goes_is_told_soon_and_ends_after_a_quiet_hour(boards, way, board, down, up):
     told = []
     while boards.minute < 100:

@@ -135,6 +135,7 @@ def test_every_flipped_byte_is_found_with_its_offset() -> None:
             assert found <= len(data)
 
 
+@pytest.mark.slow
 def test_every_other_length_is_found() -> None:
     disk, data = small()
     head = header_size(data)

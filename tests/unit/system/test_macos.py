@@ -85,6 +85,7 @@ def test_is_killed(raftpi_cluster, _raftpi_nodes):
 """
 
 
+@pytest.mark.slow
 def test_the_nodes_of_the_fixture_sync_fully_and_end_with_pytest(python, tmp_path):
     (tmp_path / "test_killed.py").write_text(KILLED_TEST)
     words = ("-m", "pytest", "-qs", "-p", "raftpi.testing", "--basetemp", "nodes")

@@ -14,6 +14,7 @@ RUNS = PlanOverrides(compare=True)
 @pytest.mark.parametrize(
     "seeds", [range(4), pytest.param(range(soak_size(80, full=1_000)), marks=pytest.mark.soak)]
 )
+@pytest.mark.slow
 def test_only_a_flipped_bit_is_reported(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     complete_count = 0
     for seed in seeds:
@@ -29,6 +30,7 @@ def test_only_a_flipped_bit_is_reported(seeds: range, monkeypatch: pytest.Monkey
 @pytest.mark.parametrize(
     ("method", "finding"), [("advance_to", "said to differ"), ("finish_page", "does not name")]
 )
+@pytest.mark.slow
 def test_the_runs_find_a_comparison_that_skips_a_step(
     method: str, finding: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -24,6 +24,7 @@ SOAK_SEEDS = {
         pytest.param(range(20, 50), 1_500, marks=pytest.mark.soak),
     ],
 )
+@pytest.mark.slow
 def test_one_holder_complete_watches_and_linearizable_transactions(seeds, least_count) -> None:
     operation_count = 0
     for report in run_seeds(seeds, COORDINATION_RUNS):

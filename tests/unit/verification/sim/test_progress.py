@@ -30,6 +30,7 @@ LOCKS = PlanOverrides(progress=True, coordination=True)
     ],
     ids=["quick", "soak"],
 )
+@pytest.mark.slow
 def test_no_seed_fails(count, jobs, runs):
     for report in run_seeds(range(count), runs, jobs=jobs):
         assert not report.failed, f"{command_for(report.seed, runs)}: {report.text}"
