@@ -69,6 +69,7 @@ def become_candidate(state: ReplicaState, *, is_successor: bool) -> None:
     state.is_successor = is_successor
     state.current_term += 2 if state.cluster.is_joint else 1
     state.voted_for = state.replica_id
+    state.acknowledged_index = 0
     state.leader_id = 0
     state.votes = {}
     state.timers.election_us = None

@@ -1,6 +1,7 @@
 """Bugs of reads that a follower confirms. Each leaves out one condition."""
 
-from raftpi.raft import read_index
+from raftpi.raft import read_index, roles
+from raftpi.raft.state import ReadState
 from tests.correctness.mutants.details import mistake
 
 mistake(
@@ -83,4 +84,44 @@ mistake(
     "message.sender in state.leadership.progress",
     "True",
     "V",
+)
+mistake(
+    "follower_keeps_acknowledged",
+    "a follower confirms a leader because of a heartbeat of an earlier term",
+    roles.become_follower,
+    "state.acknowledged_index = 0",
+    "pass",
+    "L",
+)
+mistake(
+    "candidate_keeps_acknowledged",
+    "a candidate that has lost confirms the winner because of a heartbeat of an earlier term",
+    roles.become_candidate,
+    "state.acknowledged_index = 0",
+    "pass",
+    "L",
+)
+mistake(
+    "read_id_repeated",
+    "later reads are requested with the id of earlier ones",
+    read_index.forward_reads,
+    "request_id += 1",
+    "request_id += 0",
+    "L",
+)
+mistake(
+    "read_ids_restart",
+    "the ids of requests for a read index are the same after each start",
+    ReadState.__init__,
+    "self.request_id = start_id",
+    "self.request_id = 0",
+    "L",
+)
+mistake(
+    "request_confirms_other_reads",
+    "a follower's request also confirms the leader for the reads that wait for a round",
+    read_index.on_request_read_index,
+    "(read,)",
+    "(read, *(one for _, _, reads in state.reads.in_round for one in reads))",
+    "L",
 )

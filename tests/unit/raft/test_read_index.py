@@ -296,6 +296,19 @@ def test_a_repeated_request_may_confirm_the_leader_and_either_answer_counts(answ
     assert [(r.read_id, r.index) for r in replica.ready.reads] == [(7, 5)]
 
 
+@pytest.mark.parametrize("role", ["follower", "candidate"])
+def test_a_heartbeat_of_an_earlier_term_lets_no_request_confirm(role: str) -> None:
+    replica = follower()
+    replica.receive_heartbeat(2, 2, commit=1)
+    if role == "candidate":
+        replica.receive_timeout_now(2, 2)
+    assert replica.state.role is Role[role.upper()]
+    replica.append(3, 3, (1, 1), [3])
+    replica.sync()
+    ask(replica, 7)
+    assert not request_of(replica).request_id & CONFIRMS_LEADER
+
+
 def test_a_read_index_commits_an_entry_of_its_term_before_that_is_durable() -> None:
     replica = follower()
     replica.append(2, 2, (1, 1), [2, 2])
