@@ -189,6 +189,9 @@ class DashboardFeed:
         loop = asyncio.get_running_loop()
         until_s = loop.time() + ELECTION_WAIT_S
         await self.refresh(self.leader)
+        leader = self.leader()
+        if leader is not None and leader.alive_count * 2 <= leader.voter_count:
+            await self.refresh()  # only the statuses of the others can show a quorum
         while self.leader() is None and self.has_quorum() and loop.time() < until_s:
             await asyncio.sleep(ELECTION_POLL_S)
             self.update()

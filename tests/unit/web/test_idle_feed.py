@@ -1,6 +1,7 @@
 """The dashboard's feed while nobody looks, and at the first request after that."""
 
 import asyncio
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -79,3 +80,18 @@ def test_a_health_check_waits_for_the_leader_but_not_for_a_silent_follower() -> 
     cluster = IdleCluster()
     leader = cluster.feed.leader()
     asyncio.run(ask())
+
+
+def test_old_statuses_give_no_quorum_to_a_leader_that_hears_nobody() -> None:
+    async def ask() -> None:
+        request = asyncio.create_task(cluster.feed.wait_for_leader())
+        await asyncio.sleep(0)
+        cluster.publish(alone)
+        assert not (await asyncio.wait([request], timeout=0.03))[0]
+        cluster.publish(alone, after_us=HUNG_AFTER_US)
+        await asyncio.wait_for(request, 30)
+
+    cluster = IdleCluster()
+    alone = replace(cluster.feed.leader(), alive_count=1)
+    asyncio.run(ask())
+    assert not cluster.feed.has_quorum()
