@@ -42,23 +42,25 @@ Found = dict[str, dict[str, results.Figures]]
 class Boards:
     """A cluster with a program on one follower's board, and a watcher on that of the other."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster, self._term = cluster, cluster.term
+    def __init__(self, cluster: Cluster, link: wifi.Link) -> None:
+        self._cluster, self._term, self._link = cluster, cluster.term, link
+        # A watch stays with the node that answers first, so the links must already be slow.
+        self._set_links(link)
         self._program, self._watcher = map(cluster.board_program, cluster.followers)
         _call(self._watcher, "watch")
         # This writes the key, and opens connections and sessions.
         for row in ("put", *ROWS):
             self._time_ms(row)
 
-    def median_ms(self, row: str, link: wifi.Link, seconds: float) -> float:
-        self._set_links(link)
+    def median_ms(self, row: str, seconds: float) -> float:
+        self._set_links(self._link)
         end_s, times_ms = time.monotonic() + seconds, [self._time_ms(row)]
         while time.monotonic() < end_s:
             times_ms.append(self._time_ms(row))
         return statistics.median(times_ms)
 
-    def lossy_p99_ms(self, row: str, link: wifi.Link, count: int) -> float:
-        self._set_links(replace(link, loss=LOSS))
+    def lossy_p99_ms(self, row: str, count: int) -> float:
+        self._set_links(replace(self._link, loss=LOSS))
         return sorted(self._time_ms(row) for _ in range(count))[count * 99 // 100]
 
     def has_same_term(self) -> bool:
@@ -103,7 +105,7 @@ def measure(options: argparse.Namespace) -> Found:
         for name, make in systems.items():
             directory = Path(stack.enter_context(TemporaryDirectory(prefix="raftpi-bench-")))
             cluster = make(directory, PROFILES["card"].sync_s, settings)
-            boards[name] = Boards(stack.enter_context(cluster))
+            boards[name] = Boards(stack.enter_context(cluster), link)
 
         def add(row: str, figure: str, method: methodcaller) -> None:
             for name, value in zip(boards, threads.map(method, boards.values()), strict=True):
@@ -111,10 +113,10 @@ def measure(options: argparse.Namespace) -> Found:
                 print(_line(row, figure, name, value), flush=True)
 
         for row in list(found) * options.rounds:
-            add(row, "value", methodcaller("median_ms", row, link, options.seconds))
+            add(row, "value", methodcaller("median_ms", row, options.seconds))
         for row in found:
             if row in LOSSY_ROWS and options.calls:
-                add(row, "lossy_p99_ms", methodcaller("lossy_p99_ms", row, link, options.calls))
+                add(row, "lossy_p99_ms", methodcaller("lossy_p99_ms", row, options.calls))
         for name, each in boards.items():
             if not each.has_same_term():
                 raise RuntimeError(f"{name} had an election, so the program's board may have led")
