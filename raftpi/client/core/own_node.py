@@ -54,7 +54,7 @@ class OwnNodeGet(RetryingCall):
             self._times.copy_until_us = now_us + copy_us if is_own else 0
 
     def lost(self, endpoint: str, now_us: int, reason: str = "") -> None:
-        if endpoint == self._nodes.own_socket:
+        if endpoint == self._own_endpoint():
             self._wait_until_us = 0
         super().lost(endpoint, now_us, reason)
 
@@ -69,21 +69,30 @@ class OwnNodeGet(RetryingCall):
     def _choose(self, now_us: int) -> list[SendRequest]:
         """Return the requests to the own node, if any, and set how long to wait for it."""
         self._has_chosen = True
-        socket = self._nodes.own_socket
-        # The socket checks no key, so a key with rights must go on asking the leader.
-        if socket == self._leader_endpoint() or not self._nodes.latest.may_read_all:
+        socket, endpoint = self._nodes.own_socket, self._own_endpoint()
+        if self._leader_endpoint() in (socket, endpoint):
             return []
-        wait_us = self._wait_us(now_us)
-        if wait_us is None:
-            return []
-        self._wait_until_us = now_us + wait_us
         sends = []
         if now_us >= self._nodes.leader_due_us and self._times.is_own_node_faster:
             self._nodes.leader_due_us = now_us + WHO_LEADS_PERIOD_US
-            sends.append(self._discover(socket, now_us))
+            asked = [socket] if endpoint else [socket, self._leader_endpoint()]
+            sends = [self._discover(one, now_us) for one in asked]
+        if not endpoint or (wait_us := self._wait_us(now_us)) is None:
+            return sends
+        self._wait_until_us = now_us + wait_us
         self._own_request_id, self._own_asked_us = self._next_id(), now_us
         request = self._call.request(self._own_request_id)
-        return [*sends, SendRequest(endpoint=socket, request=request)]
+        return [*sends, SendRequest(endpoint=endpoint, request=request)]
+
+    def _own_endpoint(self) -> str:
+        """Return where to send the get, or "" while that is unknown or would need a name server.
+
+        The socket checks no key. There, a key that was limited or removed could still read all.
+        """
+        latest = self._nodes.latest
+        if latest.has_key:
+            return latest.reported_by_peer.get(latest.own_id, "")
+        return self._nodes.own_socket
 
     def _wait_us(self, now_us: int) -> int | None:
         """Return for how long only the own node is asked, or None if it is not asked at all."""

@@ -1,4 +1,4 @@
-"""What a client's trusted.toml says: the nodes that it has gained, and the role of the key."""
+"""The nodes that a client's trusted.toml has gained since the client started."""
 
 from typing import TYPE_CHECKING
 
@@ -10,12 +10,7 @@ if TYPE_CHECKING:
 
 def latest_cluster(key: "ClientKey | None") -> LatestCluster:
     """Return what all callers of a client with this key share."""
-    return LatestCluster(lambda: added_nodes(key), loaded_nodes(key), may_read_all(key))
-
-
-def may_read_all(key: "ClientKey | None") -> bool:
-    """Return whether the key had a role when it was loaded, and not only rights for prefixes."""
-    return key is None or bool(key.trust.user_of(key.pair.public))
+    return LatestCluster(lambda: added_nodes(key), loaded_nodes(key), has_key=key is not None)
 
 
 def loaded_nodes(key: "ClientKey | None") -> set[int]:

@@ -12,15 +12,8 @@ import pytest
 from raftpi.cli.arguments import MODULES
 from raftpi.cli.main import main
 from raftpi.client import AsyncClient, Client
-from raftpi.client.io.added_nodes import latest_cluster
 from raftpi.errors import LockLost, PermissionDenied, Unavailable
-from raftpi.transport.keys import (
-    TrustedNode,
-    load_client_key,
-    make_key_pair,
-    read_trust,
-    write_trust,
-)
+from raftpi.transport.keys import TrustedNode, make_key_pair, read_trust, write_trust
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.support.ports import closed_endpoint
 from tests.support.waiting import wait_until
@@ -111,13 +104,6 @@ def reload(guarded: GuardedCluster, **rights: str) -> None:
     wait_until(lambda: counts() == wanted, "all nodes have reloaded")
 
 
-def test_only_a_key_with_a_role_reads_through_the_socket_of_its_board(tmp_path):
-    cluster = GuardedCluster(tmp_path)
-    cluster.write_rights(**RIGHTS)
-    keys = {name: load_client_key(cluster.key_file(name)) for name in ALL}
-    assert {name for name, key in keys.items() if latest_cluster(key).may_read_all} == ROLES
-
-
 def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: GuardedCluster) -> None:
     with (
         connect(guarded, "anna") as anna,
@@ -158,6 +144,25 @@ def test_a_key_works_within_its_rights_until_they_are_taken_away(guarded: Guarde
         pytest.raises(Unavailable),
     ):
         removed.get("in/k")
+
+
+@pytest.mark.slow
+@pytest.mark.alone
+def test_a_get_on_a_board_ends_with_the_right_of_its_key(guarded: GuardedCluster) -> None:
+    def is_denied_by_own_node() -> bool:
+        with pytest.raises(PermissionDenied):
+            bob.get("in/k")
+        return "the key bob has no right to read" in guarded.log(2)
+
+    with connect(guarded, "anna") as anna:
+        anna.put("in/k", "1")
+        # The socket of a leader gets all requests. A busy machine could cause another election.
+        anna.transfer("pi1")
+    endpoints = [f"ipc://{guarded.home(2)}/run/client.sock", guarded.endpoint(1, "client")]
+    with Client(endpoints, key=guarded.key_file("bob"), timeout_s=20) as bob:
+        assert {bob.get("in/k").value for _ in range(5)} == {b"1"}
+        reload(guarded, bob='read = ["out/"]')
+        wait_until(is_denied_by_own_node, "pi2 denies a get")
 
 
 @pytest.mark.slow

@@ -168,10 +168,21 @@ def test_a_short_timeout_is_left_to_the_leader(program):
         program.call_ms(timeout_ms=30)
 
 
-def test_a_key_with_rights_asks_only_the_leader():
-    program = Program(LatestCluster(may_read_all=False))
-    program.gets_ms(100)
-    assert set(program.calls) == {LEADER}
+def test_a_client_with_a_key_reads_at_the_port_of_its_own_node():
+    program = Program(LatestCluster(has_key=True))
+    program.takes_ms[at(2)], program.reply[at(2)] = 20, done
+    assert program.gets_ms(100)[1:] == [20] * 99
+    assert set(program.calls) == {LEADER, at(2)}
+    program.takes_ms[at(2)], program.reply[at(2)] = 1, lambda _: None
+    assert program.gets_ms(2) == [41, 40]
+
+
+def test_the_port_is_used_only_after_another_node_has_told_its_address():
+    program = Program(LatestCluster(has_key=True))
+    program.takes_ms[at(2)], program.reply[at(2)] = 20, done
+    program.nodes.learn(OWN, CallHarness.discovery(0, 2, 1))
+    program.nodes.set_leader(1)
+    assert (program.gets_ms(2), program.questions_ms) == ([40, 20], [0])
 
 
 def test_a_question_follows_only_a_late_call(program):
