@@ -12,6 +12,7 @@ from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 RAFTPI = "~/.local/bin/raftpi"
+ONLY_ELECTIONS = r"The cluster needs attention.\n- there were \d elections in 15 minutes.*\n"
 COMMIT = "git -c user.name=Anna -c user.email=anna@example.org commit -qm release"
 
 
@@ -34,10 +35,15 @@ def assert_pulled_cable_is_survived(laptop: Laptop, boards: Sequence[Board]) -> 
     assert laptop.run(f"{RAFTPI} member list").count(" voter ") == len(boards)
     with cable_pulled(wait_for_leader(boards)):
         laptop.run(f"{RAFTPI} put cable pulled --timeout 30")
-    check = as_user(laptop.computer, "raftpi", "status", "--check")
-    wait_until(
-        lambda: subprocess.run(check, check=False).returncode == 0, "all is well", 120, poll_s=1
-    )
+    wait_until(lambda: is_all_well(laptop), "all is well", 120, poll_s=1)
+
+
+def is_all_well(laptop: Laptop) -> bool:
+    """Allow the warning about elections: a fast test pulls more cables in 15 minutes than usual."""
+    command = as_user(laptop.computer, "raftpi", "status", "--check")
+    check = subprocess.run(command, check=False, stdout=subprocess.PIPE, text=True)
+    print(check.stdout)
+    return check.returncode == 0 or bool(re.fullmatch(ONLY_ELECTIONS, check.stdout))
 
 
 def check_out(laptop: Laptop, commit: str) -> None:
