@@ -46,6 +46,11 @@ settings.load_profile("raftpi")
 gc.set_threshold(10_000)
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Begin with the client's tests. They mostly wait, so one worker runs them beside the rest."""
+    items.sort(key=lambda item: not item.nodeid.startswith("tests/unit/client/"))
+
+
 def pytest_collection_finish() -> None:
     """Hide the collected tests from the garbage collector.
 

@@ -122,6 +122,7 @@ def test_openapi_json_is_correct(cluster: LocalCluster) -> None:
     assert cluster.running() == (1, 2, 3)
 
 
+@pytest.mark.slow
 def test_a_gateway_survives_its_node_and_needs_little_memory(
     cluster: LocalCluster,
 ) -> None:
