@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from threading import Thread
 from urllib.parse import urlsplit
 
@@ -26,8 +27,8 @@ class StaticServer(ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), partial(SiteFiles, directory=str(SITE)))
+    def __init__(self, site: Path = SITE) -> None:
+        super().__init__(("127.0.0.1", 0), partial(SiteFiles, directory=str(site)))
         self.sent_bytes = 0
         self.replacements: dict[str, bytes] = {}
         self.url = f"http://127.0.0.1:{self.server_port}/sub/path/"
@@ -74,11 +75,11 @@ def browser() -> Iterator[Browser]:
 
 
 @contextmanager
-def serving() -> Iterator[StaticServer]:
+def serving(site: Path = SITE) -> Iterator[StaticServer]:
     """Yield a server of the site."""
-    if not (SITE / "index.html").exists():
+    if not (site / "index.html").exists():
         pytest.fail("The site is missing. Build it with: make playground")
-    with StaticServer() as server:
+    with StaticServer(site) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         yield server
         server.shutdown()
