@@ -151,7 +151,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--rows", nargs="+", choices=ROWS, default=ROWS)
     add("--systems", nargs="+", type=named_system, default=SYSTEMS, help="raftpi, etcd, or trees")
     add("--rounds", type=int, default=ROUND_COUNT)
-    add("--seconds", type=float, default=3, help="for each median in each round")
+    add("--seconds", type=float, default=5, help="for each median in each round")
     add("--calls", type=int, default=LOSSY_CALL_COUNT, help="for each percentile; 0 leaves it out")
     add("--in-turns", action="store_true", help="measure one system at a time")
     add("--cables", action="store_true", help="in place of Wi-Fi; implies --in-turns")
