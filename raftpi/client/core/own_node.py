@@ -7,7 +7,7 @@ one that was faster when both were last asked, see `CallTimes`.
 """
 
 from raftpi.client.core.retries import SLOW_BYTES_PER_S, ReadCall, RetryingCall, SendRequest
-from raftpi.transport.client_protocol import Reply, SuccessReply
+from raftpi.transport.client_protocol import DiscoverReply, Reply, SuccessReply
 
 # The leader must have nearly all of a short timeout.
 LONGEST_WAIT_PERCENT = 5
@@ -29,6 +29,7 @@ class OwnNodeGet(RetryingCall):
 
     _has_chosen = False
     _is_leader_asked = False
+    _socket_question_id: int | None = None
     _own_request_id: int | None = None
     _own_asked_us = 0
     # Until then only the own node is asked. It is 0 afterwards.
@@ -39,6 +40,10 @@ class OwnNodeGet(RetryingCall):
 
     def received(self, endpoint: str, reply: Reply, now_us: int) -> None:
         if self.is_over:
+            return
+        if reply.request_id == self._socket_question_id and not self._names_a_member(reply):
+            self.lost(endpoint, now_us, "it belongs to another cluster")
+            self._nodes.latest.own_id, self._own_request_id = 0, None
             return
         is_own = reply.request_id == self._own_request_id
         if is_own:
@@ -77,6 +82,7 @@ class OwnNodeGet(RetryingCall):
             self._nodes.leader_due_us = now_us + WHO_LEADS_PERIOD_US
             asked = [socket] if endpoint else [socket, self._leader_endpoint()]
             sends = [self._discover(one, now_us) for one in asked]
+            self._socket_question_id = sends[0].request.request_id
         if not endpoint or (wait_us := self._wait_us(now_us)) is None:
             return sends
         self._wait_until_us = now_us + wait_us
@@ -92,7 +98,16 @@ class OwnNodeGet(RetryingCall):
         latest = self._nodes.latest
         if latest.has_key:
             return latest.reported_by_peer.get(latest.own_id, "")
-        return self._nodes.own_socket
+        return self._nodes.own_socket if latest.own_id else ""
+
+    def _names_a_member(self, reply: Reply) -> bool:
+        """Return whether the node is of the cluster in use: a computer may run nodes of several.
+
+        The search for the leader does not ask this, because all members may get new addresses.
+        """
+        known = {member.endpoint for member in self._nodes.members.values()}
+        members = reply.members if isinstance(reply, DiscoverReply) else ()
+        return any(endpoint in known for _, _, endpoint, _ in members)
 
     def _wait_us(self, now_us: int) -> int | None:
         """Return for how long only the own node is asked, or None if it is not asked at all."""

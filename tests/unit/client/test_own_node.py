@@ -18,6 +18,10 @@ from raftpi.transport.client_protocol import DiscoverRequest, RejectedReply, unp
 from tests.unit.client.harness import CallHarness, at, done, read, redirect, unknown_outcome, write
 
 OWN, LEADER, NEVER = "ipc:///run/raftpi/client.sock", at(1), 10**9
+OTHER_CLUSTER = {
+    "members": tuple((i, f"pi{i}", f"tcp://other{i}:7201", "") for i in (1, 2, 3)),
+    "commit_index": RECOVERED_INDEX_STEP + 1,
+}
 
 
 class Program(Caller):
@@ -26,6 +30,7 @@ class Program(Caller):
     def __init__(self, latest=None):
         super().__init__([LEADER, OWN, at(3)], lambda: False, latest, Random(1))
         self.leader = 1
+        self.own_report = {}
         self.takes_ms = {OWN: 20, LEADER: 40}
         self.reply = {OWN: done, LEADER: done}
         self.calls, self.questions_ms = [], []
@@ -44,6 +49,7 @@ class Program(Caller):
         if isinstance(unpack_request(frame), DiscoverRequest):
             node_id = 2 if endpoint == OWN else int(endpoint[-1])
             reply, delay_ms = CallHarness.discovery(request_id, node_id, self.leader), 1
+            reply = replace(reply, **self.own_report) if endpoint == OWN else reply
             self.questions_ms += [(now_us - self._began_us) // 1000] * (endpoint == LEADER)
         else:
             reply, delay_ms = self.reply[endpoint](request_id), self.takes_ms[endpoint]
@@ -77,7 +83,8 @@ class Program(Caller):
 @pytest.fixture
 def program():
     program = Program()
-    assert (program.call_ms(), program.calls) == (21, [OWN, LEADER])
+    assert (program.call_ms(), program.calls) == (41, [LEADER])
+    assert (program.gets_ms(1), program.calls) == ([20], [OWN, LEADER])
     assert program.call_ms() == 20
     return program
 
@@ -159,6 +166,21 @@ def test_an_own_node_of_the_cluster_before_a_recovery_is_not_believed(program):
     program.reply[LEADER] = lambda number: replace(done(number), index=RECOVERED_INDEX_STEP + 1)
     program.call_ms(write())
     assert program.gets_ms(2) == [60, 40]
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+@pytest.mark.parametrize("leader", [1, 2])
+def test_a_socket_of_another_cluster_gets_no_call(has_key, leader):
+    program = Program(LatestCluster(has_key=has_key))
+    program.own_report = OTHER_CLUSTER | {"leader": leader}
+    program.gets_ms(100)
+    program.call_ms(write())
+    assert program.calls == [LEADER] * 101
+
+
+def test_an_own_node_that_has_moved_to_another_cluster_is_left(program):
+    program.own_report, program.nodes.leader_due_us = OTHER_CLUSTER, 0
+    assert program.gets_ms(100) == [41] + [40] * 99
 
 
 def test_a_short_timeout_is_left_to_the_leader(program):
