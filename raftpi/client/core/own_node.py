@@ -41,10 +41,12 @@ class OwnNodeGet(RetryingCall):
     def received(self, endpoint: str, reply: Reply, now_us: int) -> None:
         if self.is_over:
             return
-        if reply.request_id == self._socket_question_id and not self._names_a_member(reply):
-            self.lost(endpoint, now_us, "it belongs to another cluster")
-            self._nodes.latest.own_id, self._own_request_id = 0, None
-            return
+        if reply.request_id == self._socket_question_id and isinstance(reply, DiscoverReply):
+            self._nodes.latest.learn_own_port(reply)
+            if not self._own_endpoint():  # believe nothing else of this node
+                self._pending.pop(reply.request_id, None)
+                self._own_request_id, self._wait_until_us = None, 0
+                return
         is_own = reply.request_id == self._own_request_id
         if is_own:
             self._wait_until_us = 0
@@ -78,7 +80,7 @@ class OwnNodeGet(RetryingCall):
         if self._leader_endpoint() in (socket, endpoint):
             return []
         sends = []
-        if now_us >= self._nodes.leader_due_us and self._times.is_own_node_faster:
+        if now_us >= self._nodes.leader_due_us and (self._times.is_own_node_faster or not endpoint):
             self._nodes.leader_due_us = now_us + WHO_LEADS_PERIOD_US
             asked = [socket] if endpoint else [socket, self._leader_endpoint()]
             sends = [self._discover(one, now_us) for one in asked]
@@ -91,23 +93,16 @@ class OwnNodeGet(RetryingCall):
         return [*sends, SendRequest(endpoint=endpoint, request=request)]
 
     def _own_endpoint(self) -> str:
-        """Return where to send the get, or "" while that is unknown or would need a name server.
+        """Return where to send the get, or "" until another node has named the own one as a member.
 
-        The socket checks no key. There, a key that was limited or removed could still read all.
+        A computer may run nodes of several clusters. And the socket checks no key: there, a key
+        that was limited or removed could still read all.
         """
         latest = self._nodes.latest
-        if latest.has_key:
-            return latest.reported_by_peer.get(latest.own_id, "")
-        return self._nodes.own_socket if latest.own_id else ""
-
-    def _names_a_member(self, reply: Reply) -> bool:
-        """Return whether the node is of the cluster in use: a computer may run nodes of several.
-
-        The search for the leader does not ask this, because all members may get new addresses.
-        """
-        known = {member.endpoint for member in self._nodes.members.values()}
-        members = reply.members if isinstance(reply, DiscoverReply) else ()
-        return any(endpoint in known for _, _, endpoint, _ in members)
+        port = latest.own_port
+        if not port or port not in latest.reported_by_peer.values():
+            return ""
+        return port if latest.has_key else self._nodes.own_socket
 
     def _wait_us(self, now_us: int) -> int | None:
         """Return for how long only the own node is asked, or None if it is not asked at all."""

@@ -30,7 +30,7 @@ class Program(Caller):
     def __init__(self, latest=None):
         super().__init__([LEADER, OWN, at(3)], lambda: False, latest, Random(1))
         self.leader = 1
-        self.own_report = {}
+        self.own_report, self.own_report_ms = {}, 1
         self.takes_ms = {OWN: 20, LEADER: 40}
         self.reply = {OWN: done, LEADER: done}
         self.calls, self.questions_ms = [], []
@@ -49,7 +49,8 @@ class Program(Caller):
         if isinstance(unpack_request(frame), DiscoverRequest):
             node_id = 2 if endpoint == OWN else int(endpoint[-1])
             reply, delay_ms = CallHarness.discovery(request_id, node_id, self.leader), 1
-            reply = replace(reply, **self.own_report) if endpoint == OWN else reply
+            if endpoint == OWN:
+                reply, delay_ms = replace(reply, **self.own_report), self.own_report_ms
             self.questions_ms += [(now_us - self._began_us) // 1000] * (endpoint == LEADER)
         else:
             reply, delay_ms = self.reply[endpoint](request_id), self.takes_ms[endpoint]
@@ -170,9 +171,10 @@ def test_an_own_node_of_the_cluster_before_a_recovery_is_not_believed(program):
 
 @pytest.mark.parametrize("has_key", [False, True])
 @pytest.mark.parametrize("leader", [1, 2])
-def test_a_socket_of_another_cluster_gets_no_call(has_key, leader):
+@pytest.mark.parametrize("report_ms", [1, 50])
+def test_a_socket_of_another_cluster_gets_no_call(has_key, leader, report_ms):
     program = Program(LatestCluster(has_key=has_key))
-    program.own_report = OTHER_CLUSTER | {"leader": leader}
+    program.own_report, program.own_report_ms = OTHER_CLUSTER | {"leader": leader}, report_ms
     program.gets_ms(100)
     program.call_ms(write())
     assert program.calls == [LEADER] * 101
@@ -181,6 +183,22 @@ def test_a_socket_of_another_cluster_gets_no_call(has_key, leader):
 def test_an_own_node_that_has_moved_to_another_cluster_is_left(program):
     program.own_report, program.nodes.leader_due_us = OTHER_CLUSTER, 0
     assert program.gets_ms(100) == [41] + [40] * 99
+
+
+def test_a_search_for_the_leader_sends_no_gets_to_another_cluster():
+    program = Program()
+    program.own_report, program.takes_ms[LEADER] = {"members": OTHER_CLUSTER["members"]}, 170
+    program.call_ms(write())
+    program.takes_ms[LEADER] = 40
+    assert program.gets_ms(100) == [40] * 100
+
+
+@pytest.mark.parametrize(("report", "get_ms"), [({}, 20), (OTHER_CLUSTER, 40)])
+def test_an_own_node_that_has_stopped_is_checked_before_it_is_used_again(program, report, get_ms):
+    program.reply[OWN] = lambda _: None
+    program.call_ms()
+    program.reply[OWN], program.own_report = done, report
+    assert min(program.gets_ms(100)) == get_ms
 
 
 def test_a_short_timeout_is_left_to_the_leader(program):
