@@ -32,6 +32,7 @@ class OwnNodeGet(RetryingCall):
     _socket_question_id: int | None = None
     _own_request_id: int | None = None
     _own_asked_us = 0
+    _asked_endpoint = ""
     # Until then only the own node is asked. It is 0 afterwards.
     _wait_until_us = 0
 
@@ -61,7 +62,7 @@ class OwnNodeGet(RetryingCall):
             self._times.copy_until_us = now_us + copy_us if is_own else 0
 
     def lost(self, endpoint: str, now_us: int, reason: str = "") -> None:
-        if endpoint == self._own_endpoint():
+        if endpoint == self._asked_endpoint:
             self._wait_until_us = 0
         super().lost(endpoint, now_us, reason)
 
@@ -87,7 +88,7 @@ class OwnNodeGet(RetryingCall):
             self._socket_question_id = sends[0].request.request_id
         if not endpoint or (wait_us := self._wait_us(now_us)) is None:
             return sends
-        self._wait_until_us = now_us + wait_us
+        self._asked_endpoint, self._wait_until_us = endpoint, now_us + wait_us
         self._own_request_id, self._own_asked_us = self._next_id(), now_us
         request = self._call.request(self._own_request_id)
         return [*sends, SendRequest(endpoint=endpoint, request=request)]

@@ -201,6 +201,12 @@ def test_an_own_node_that_has_stopped_is_checked_before_it_is_used_again(program
     assert min(program.gets_ms(100)) == get_ms
 
 
+def test_the_wait_ends_also_if_another_thread_has_seen_the_own_node_stop_first(program):
+    other = Program(program.nodes.latest)
+    program.reply[OWN], program.takes_ms[OWN] = lambda _: other.nodes.mark_silent(OWN), 1
+    assert program.call_ms() == 41
+
+
 def test_a_short_timeout_is_left_to_the_leader(program):
     program.takes_ms[OWN] = NEVER
     assert program.call_ms(timeout_ms=45) == 42
