@@ -81,8 +81,10 @@ def serving(site: Path = SITE) -> Iterator[StaticServer]:
         pytest.fail("The site is missing. Build it with: make playground")
     with StaticServer(site) as server:
         Thread(target=server.serve_forever, daemon=True).start()
-        yield server
-        server.shutdown()
+        try:
+            yield server
+        finally:
+            server.shutdown()
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from time import perf_counter
 
@@ -10,13 +11,13 @@ from playwright.sync_api import expect
 
 from tests.integration.playground.conftest import StaticServer
 from tests.integration.playground.live_page import LivePage
+from tests.integration.playground.speed import Times, check_speed
 from tests.integration.playground.visitor import Visitor
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
 MEMORY_BYTES = 300_000_000
-FIRST_PICTURE_S = 4
-PICTURES_PER_S = 45
+LIMITS = {"first_picture_s": 4, "between_pictures_ms": 1000 / 45}
 # Counts the frames of three seconds in which the time has moved on.
 COUNT_PICTURES = """async () => {
   const times = new Set();
@@ -50,13 +51,9 @@ def test_seven_nodes_stay_within_their_memory(
     assert memory_bytes(visitor) < MEMORY_BYTES
 
 
-# These times are for two cores without other work, which CI does not promise.
-@pytest.mark.soak
-def test_seven_nodes_appear_soon_and_move_smoothly(
-    visit: Callable[..., Visitor], server: StaticServer, capsys: pytest.CaptureFixture[str]
-) -> None:
+def measure(visit: Callable[..., Visitor], url: str) -> Times:
     begin_s = perf_counter()
-    visitor = visit(f"{server.url}replay.html#nodes=7")
+    visitor = visit(f"{url}replay.html#nodes=7")
     live = LivePage(visitor.page)
     live.settle()
     first_s = perf_counter() - begin_s
@@ -64,10 +61,14 @@ def test_seven_nodes_appear_soon_and_move_smoothly(
     expect(live.page.locator("[data-role=leader]")).to_be_visible()
     live.button(f"Write to {live.page.locator('[data-role=leader] b').inner_text()}").click()
     pictures_per_s = live.page.evaluate(COUNT_PICTURES)
+    print(f"\nmemory: {first_bytes / 1e6:.0f} MB, then {memory_bytes(visitor) / 1e6:.0f} MB")
+    visitor.close()  # or this run would slow down the next visit
+    return {"first_picture_s": first_s, "between_pictures_ms": 1000 / pictures_per_s}
+
+
+@pytest.mark.soak
+def test_seven_nodes_appear_soon_and_move_smoothly(
+    visit: Callable[..., Visitor], server: StaticServer, capsys: pytest.CaptureFixture[str]
+) -> None:
     with capsys.disabled():
-        print(
-            f"\nfirst picture {first_s:.1f} s, {first_bytes / 1e6:.0f} MB; "
-            f"{pictures_per_s:.0f} pictures a second, {memory_bytes(visitor) / 1e6:.0f} MB"
-        )
-    assert first_s < FIRST_PICTURE_S
-    assert pictures_per_s > PICTURES_PER_S
+        check_speed(partial(measure, visit), server.url, LIMITS)
