@@ -18,7 +18,7 @@ from tests.integration.compatibility.versions import release_from_history
 from tests.integration.playground.conftest import StaticServer, serving
 
 VISIT_COUNT = 7
-# A release that meets the limits, and by what factor the medians of two sites may differ.
+# A release that meets the limits, and the bound for the median ratio of a time to its time there.
 REFERENCE, TOLERANCE = "e4dc36eb", 1.25
 
 Times = dict[str, float]
@@ -43,7 +43,7 @@ def shown(title: str, numbers: dict[str, float]) -> dict[str, float]:
 
 
 def check_speed(measure: Callable[[str], Times], url: str, limits: Times) -> None:
-    """Fail unless the site at `url` meets the limits, or is within `TOLERANCE` of `REFERENCE`.
+    """Fail unless each time at `url` meets its limit, or is within `TOLERANCE` of `REFERENCE`.
 
     `measure` visits the site at a URL, and returns a time for each name of `limits`.
     """
@@ -63,4 +63,5 @@ def check_speed(measure: Callable[[str], Times], url: str, limits: Times) -> Non
     ratios = {name: median(new[name] / old[name] for new, old in visits) for name in limits}
     shown(f"No visit has met the limits. The ratios to {REFERENCE}", ratios)
     for name, limit in limits.items():
-        assert median(new[name] for new, _ in visits) < limit or ratios[name] < TOLERANCE, name
+        time = median(new[name] for new, _ in visits)
+        assert time < limit or ratios[name] < TOLERANCE, f"{name} is {time}; ratios: {ratios}"
