@@ -80,9 +80,9 @@ def add_one_board(commands: Commands) -> None:
         "actions", "ACTION"
     )
 
-    def action(name: str, text: str, words: str = "") -> Parser:
+    def action(name: str, text: str, words: str = "", module: str = "one_board") -> Parser:
         example = f"sudo raftpi one-board {name} {words}".rstrip()
-        return bare_command(actions, name, text, example, f"raftpi.cli.commands.one_board:{name}")
+        return bare_command(actions, name, text, example, f"raftpi.cli.commands.{module}:{name}")
 
     apply = action("apply", "install the entries of a file on this board", "one-board.toml")
     apply.add_argument(
@@ -99,8 +99,10 @@ def add_one_board(commands: Commands) -> None:
     apply.add_argument("--dry-run", action="store_true", help="only print what would be done")
     action("remove", "stop, disable and drop all entries on this board")
     for parser in (
-        action("trigger", "run a job now", "photo-backup"),
-        action("run", "hold an entry, or wait for it (started by systemd)", "name-server"),
+        action("trigger", "run a job now", "photo-backup", "holder"),
+        action(
+            "run", "hold an entry, or wait for it (started by systemd)", "name-server", "holder"
+        ),
     ):
         parser.add_argument("name", metavar="NAME", help="an entry of one-board.toml")
         add_board_config(parser)

@@ -1,0 +1,82 @@
+"""The commands below `one-board` that run an entry on this board."""
+
+import os
+from argparse import Namespace
+from functools import partial
+from pathlib import Path
+
+from raftpi.cli.commands.one_board import need_root
+from raftpi.cli.connection import SURVEY_TIMEOUT_S, open_client
+from raftpi.cli.output import print_line, print_note
+from raftpi.client import Client
+from raftpi.client.find_cluster import from_config
+from raftpi.config.file import load_config
+from raftpi.errors import ConfigurationError, Refused, UsageError
+from raftpi.one_board import FILE_NAME, PREFIX, calendar, installation, job, units
+from raftpi.one_board.entries import Entry, read_entries
+from raftpi.one_board.holder import Holder, check_membership
+
+
+def run(arguments: Namespace) -> int:
+    """Be the holder or a standby of an entry, or run a job if it is due."""
+    entry, board = _entry(arguments)
+    own = units.Units(entry.name)
+    if entry.unit or own.installed():
+        if not units.is_installed(entry, board):
+            raise ConfigurationError("the entry has changed: run `sudo raftpi one-board apply`")
+        # The fence watches only that process.
+        if units.properties(own.holder, "MainPID") != [str(os.getpid())]:
+            raise UsageError(f"only systemd may run this: sudo systemctl start {own.holder}")
+    else:
+        installation.check_entries([entry], load_config(arguments.config))
+    holder = Holder(entry, board, print_note)
+    if not entry.calendar:
+        holder.serve(partial(_connect, arguments))
+        return 0
+    if obstacle := units.unit_obstacle(entry.unit):
+        raise Refused(obstacle)
+    calendar.wait_for_clock()
+    with _connect(arguments) as client:
+        check_membership(client, board)
+        lock = holder.new_lock(client)
+        if client.get(lock.name) is None:  # a new job waits for its first time
+            first = job.new_run(entry.calendar)._replace(is_done=True)
+            client.put(lock.name, first.text(), revision=0)
+        return (
+            job.run_if_due(client, lock, entry.calendar, board, partial(holder.run_job, lock)) or 0
+        )
+
+
+def trigger(arguments: Namespace) -> int:
+    """Make a job due, and let this board look at it."""
+    entry, board = _entry(arguments)
+    if not entry.calendar:
+        raise UsageError(f"{entry.name} has no calendar, so it is no job")
+    if obstacle := units.unit_obstacle(entry.unit):
+        raise Refused(obstacle)
+    with _connect(arguments) as client:
+        lock = client.lock(PREFIX + entry.name, value=board)
+        if not lock.acquire(blocking=False):
+            raise Refused(f"{entry.name} is running already; see `raftpi status`")
+        with lock:
+            client.put(lock.name, job.new_run(entry.calendar).text())
+    units.systemctl("restart", units.Units(entry.name).holder)
+    print_line(f"{entry.name} is due now; see `journalctl -fu {entry.name}`")
+    return 0
+
+
+def _entry(arguments: Namespace) -> tuple[Entry, str]:
+    """Return the named entry, and the name of this board."""
+    need_root()
+    board, path = load_config(arguments.config).me.name, Path(arguments.config).with_name(FILE_NAME)
+    for entry in read_entries(path):
+        if entry.name == arguments.name.removesuffix(".service"):
+            if not entry.is_for(board):
+                raise UsageError(f"{entry.name} is only for {', '.join(entry.boards)}")
+            return entry, board
+    raise UsageError(f"{path} has no entry {arguments.name}")
+
+
+def _connect(arguments: Namespace) -> Client:
+    cluster = from_config(arguments.config)
+    return open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key)
