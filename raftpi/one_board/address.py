@@ -2,7 +2,7 @@
 
 from ipaddress import IPv4Address
 
-from raftpi.one_board import interfaces
+from raftpi.one_board import netdevice
 from raftpi.one_board.arp import Arp
 from raftpi.system import clock
 
@@ -42,15 +42,15 @@ class Address:
 
     def find_interface(self) -> str | None:
         """Return the preferred interface that has a link and the address's subnet."""
-        for route in interfaces.routes():
+        for route in netdevice.routes():
             is_direct = route.gateway is None and route.subnet.prefixlen > 0
-            if is_direct and self._address in route.subnet and interfaces.has_link(route.interface):
+            if is_direct and self._address in route.subnet and netdevice.has_link(route.interface):
                 return route.interface
         return None
 
     def other_use(self) -> str | None:
         """Return what this board's routes know the address as, if they do."""
-        for route in interfaces.routes():
+        for route in netdevice.routes():
             if self._address == route.gateway:
                 return "the router"
             subnet = route.subnet
@@ -83,7 +83,7 @@ class Address:
     def _use(self, interface: str, now_s: float) -> None:
         """Have the address added and announced at once if its interface or its link is new."""
         # Broadcasts start from the first address, which is ours after DHCP has replaced its own.
-        is_first = interfaces.first_address(interface) == self._address
+        is_first = netdevice.first_address(interface) == self._address
         if interface != self._interface or is_first:
             self._remove_everywhere()
         elif self._had_link:
@@ -98,9 +98,9 @@ class Address:
         remaining_s = self._expires_at_s - now_s
         is_due = remaining_s < min(lifetime_s - SMALLEST_GAIN_S, ENOUGH_LIFETIME_S)
         if lifetime_s > 0 and is_due:
-            interfaces.add_address(interface, self._address, lifetime_s)
+            netdevice.add_address(interface, self._address, lifetime_s)
             self._expires_at_s = now_s + lifetime_s
 
     def _remove_everywhere(self) -> None:
-        for interface in interfaces.names():
-            interfaces.remove_address(interface, self._address)
+        for interface in netdevice.names():
+            netdevice.remove_address(interface, self._address)
