@@ -14,7 +14,14 @@ from tests.integration.compatibility.interfaces import (
 from tests.integration.compatibility.versions import RELEASED, TODAY, Version
 
 # What each program needs of `raftpi cluster start`.
-OPTIONS = {"4adea4d": ("--chaos",), "67c7934": (), "814cf27c": (), "9fcdb11e": (), "e4dc36eb": ()}
+OPTIONS = {
+    "4adea4d": ("--chaos",),
+    "67c7934": (),
+    "814cf27c": (),
+    "9fcdb11e": (),
+    "e4dc36eb": (),
+    "2e15bc38": (),
+}
 # The node's own series depend on what has happened; metrics.json has all of them.
 GATEWAY_SERIES = "raftpi_http_"
 

@@ -45,6 +45,7 @@ from raftpi.status import (
     EntryTimes,
     NodeStatus,
     PeerStatus,
+    ProblemStatus,
     ReportStatus,
     ScrubStatus,
     SyncStatus,
@@ -298,6 +299,15 @@ STATUS_OF_0_4 = replace(
         message_digest="4e5f",
     ),
 )
+# And for those that release 2e15bc38 added.
+STATUS_OF_0_5 = replace(
+    STATUS_OF_0_4,
+    recent_failover_count=2,
+    crash_count=4,
+    unreached=("pi3",),
+    problems=(ProblemStatus(id="no_holder:heater", reason="nobody holds it", remedy="start it"),),
+    change_numbers={"küche": 3, "pi2": 70_000},
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -342,6 +352,7 @@ STATUSES: dict[str, object] = {
     "every field of 0.2.0": STATUS_OF_0_2,
     "every field of 0.3.0": STATUS_OF_0_3,
     "every field of 0.4.0": STATUS_OF_0_4,
+    "every field of 0.5.0": STATUS_OF_0_5,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(
