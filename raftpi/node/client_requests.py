@@ -29,6 +29,7 @@ from raftpi.node.interfaces import (
 )
 from raftpi.node.members import JoiningNodes, MemberChange, PeerLiveness, ReplicaLocations
 from raftpi.node.overload import REJECTION_COST, ReadQueue, WriteWindow, is_list
+from raftpi.node.reserve import Reserve
 from raftpi.node.silence import why_writes_would_stop
 from raftpi.node.state_machine import GROWTH_OVERHEAD_BYTES, RequestMachine
 from raftpi.raft import roles
@@ -264,6 +265,7 @@ class ClientRequests:
         self._window = WriteWindow()
         self._growth = PendingGrowth()
         self._refused = RefusedCommands()
+        self._reserve = Reserve(budget)
         self._led_term = 0
         self._proposals: deque[WaitingCommand] = deque()
         self._proposed_bytes = 0
@@ -414,6 +416,7 @@ class ClientRequests:
             last_index = 0
             for kind, run in groupby(proposals, _entry_kind):
                 last_index = self._append(kind, list(run), applied_index, now_us) or last_index
+        self._reserve.end_batch()
         if last_index:
             self._growth.add(last_index, growth_bytes)
             self.group_commit.appended(last_index, len(self.waiting.commands), now_us)
@@ -432,6 +435,7 @@ class ClientRequests:
                 self.reject_if_unavailable(request, applied_index, now_us, is_command=True)
             return 0
         self.waiting.add_commands(index, proposals)
+        self._reserve.appended(index, proposals)
         return index + len(proposals) - 1
 
     def _begin_to_lead(self, applied_index: int) -> None:
@@ -439,6 +443,7 @@ class ClientRequests:
         log = self._raft.state.log
         self._led_term = self._raft.current_term
         self._refused = RefusedCommands()  # another leader may have accepted them meanwhile
+        self._reserve = Reserve(self._budget)
         self._growth = PendingGrowth()
         self._growth.add(log.last_index, size_bytes(log.between(applied_index + 1, log.last_index)))
 
@@ -497,6 +502,7 @@ class ClientRequests:
     def release_growth(self, applied_index: int) -> None:
         """Stop counting the growth of all entries up to this one, which may be of any kind."""
         self._growth.applied(applied_index)
+        self._reserve.applied(applied_index)
         if self._deferred:
             self._queue_again(self._deferred)
             self._deferred = []
@@ -538,7 +544,7 @@ class ClientRequests:
     def _take_proposals(
         self, machine: RequestMachine, now_us: int
     ) -> tuple[list[WaitingCommand], int]:
-        """Return queued commands after which the data is within its limit, and their growth.
+        """Return queued commands that fit into the limit or the reserve, and their growth.
 
         The others are held back until `decide_held` can tell whether they must be rejected. A
         command that is sent again may have been executed, maybe under another leader, and then it
@@ -565,11 +571,15 @@ class ClientRequests:
                 growth_bytes = max(0, machine.growth_bytes(command))
                 most_bytes += growth_bytes
                 self._budget.spend(machine.take_cost(), command_bytes)
-            if growth_bytes and total_bytes + growth_bytes > free_bytes:
-                held.append(proposal)
-            else:
+            fits = not growth_bytes or total_bytes + growth_bytes <= free_bytes
+            if not fits and machine.size_bytes + growth_bytes > limit_bytes:
+                fits = self._reserve.admit(machine, command, growth_bytes)
+                self._budget.spend(machine.take_cost(), command_bytes)
+            if fits:
                 accepted.append(proposal)
                 total_bytes += growth_bytes
+            else:
+                held.append(proposal)
         if held:
             self._held_bytes += sum([len(command) for _, command in held])
             self._driver.step(Read(self.held.add_reads(held)), now_us)
@@ -598,6 +608,8 @@ class ClientRequests:
                 self._queue_again([(request, command)])
             elif next_bytes <= limit_bytes or command in in_log:
                 self._deferred.append((request, command))
+            elif self._reserve.has_room(machine, command, growth_bytes):
+                self._queue_again([(request, command)])
             else:
                 self._held_bytes -= len(command)
                 reason = (
@@ -606,6 +618,16 @@ class ClientRequests:
                 )
                 self._outcomes.append(RequestRejected(request=request, reason=reason))
                 self._refused.add(command, reason, self._raft.state.now_us)
+
+    def may_renew(self, machine: RequestMachine, lease: int) -> bool:
+        """Return False if this lease must run out, so that the reserve becomes free again."""
+        if self._reserve.may_renew(machine, lease):
+            return True
+        limit_bytes, _ = self._limits.smallest(self._raft.state.cluster)
+        if machine.size_bytes > limit_bytes:
+            return False
+        self._reserve.forget_leases()
+        return True
 
     def _queue_again(self, held: Sequence[WaitingCommand]) -> None:
         size_bytes = sum([len(command) for _, command in held])

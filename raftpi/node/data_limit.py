@@ -2,7 +2,8 @@
 
 Each node reports its own limit to the other members (`MemberLimits`). The leader rejects a command
 before it enters the log if the data would then exceed the smallest limit of the voters. What is in
-the log is always applied, whatever the limits are, so all replicas stay equal.
+the log is always applied, whatever the limits are, so all replicas stay equal. Services and jobs
+have a small reserve above the limit (`reserve.py`).
 
 The same report says which feature level the node knows (`feature_level.py`). Nodes of older
 versions report nothing and ignore the reports of others. `PendingGrowth` counts what is in the log

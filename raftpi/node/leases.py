@@ -191,7 +191,13 @@ class LeaseTimers:
             self._set_due()
         self._add_outcome(QueryAnswered(request, applied_index, b""))
 
-    def count_renewals(self, machine: LeaseMachine, applied_index: int, now_us: int) -> None:
+    def count_renewals(
+        self,
+        machine: LeaseMachine,
+        applied_index: int,
+        now_us: int,
+        may_renew: Callable[[int], bool],
+    ) -> None:
         """Count the renewals that are confirmed. Answer them, and the reads that are."""
         if not self._is_counting:
             return  # `leadership_lost` answers them
@@ -202,7 +208,10 @@ class LeaseTimers:
                 continue
             lease = renewal.lease
             is_known = lease in self._ttls_us and lease not in self._ending
-            if is_known and machine.is_renewable(lease):
+            if is_known and not may_renew(lease):
+                reason = f"lease {lease} is not renewed, because it is unused and the store is full"
+                self._add_outcome(RequestRejected(request=renewal.request, reason=reason))
+            elif is_known and machine.is_renewable(lease):
                 if machine.is_long_lease(lease) and not self._ages.has_notice(lease):
                     without_notice.append(renewal)
                     continue

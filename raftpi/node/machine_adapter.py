@@ -5,6 +5,7 @@ from io import BytesIO
 
 from raftpi.coordination import FIRST_LEVEL, DescribeLease, StatePage, StateRead, Watch
 from raftpi.errors import ProtocolError
+from raftpi.kv.reserve import NamedNeed
 from raftpi.node.state_machine import NodeMachine, StateMachine
 
 # A snapshot begins with the length of the state. So it is never empty, and its end is known.
@@ -83,6 +84,12 @@ class MachineAdapter(_WithoutLeases, _WithoutKeys):
 
     def growth_bytes(self, command: bytes) -> int:
         return 0
+
+    def reserve_need(self, command: bytes) -> None:
+        return None
+
+    def reserved_fit(self, need: NamedNeed, most_bytes: int) -> bool:
+        return False
 
     def take_cost(self) -> int:
         return 0

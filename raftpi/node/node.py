@@ -7,6 +7,7 @@ this class. That is one turn, and `budget.py` limits its work.
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import chain, takewhile
 
 from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL, StateRead, Watch
@@ -511,7 +512,8 @@ class Node:
         if self._requests.held.confirmed_reads or self._requests.held.due_reads:
             self._requests.decide_held(self.machine, self.applied_index)
         if self._leases.renewals.is_waiting:
-            self._leases.count_renewals(self.machine, self.applied_index, now_us)
+            may_renew = partial(self._requests.may_renew, self.machine)
+            self._leases.count_renewals(self.machine, self.applied_index, now_us, may_renew)
         if now_us >= self.watches.due_us or self.watches.doubtful.is_waiting:
             self.watches.answer(self.machine, self.applied_index, now_us)
         if self._snapshots.may_be_due and self._applied_configuration is not None:

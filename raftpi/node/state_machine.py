@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 
 from raftpi.coordination import DescribeLease, LeaseState, StatePage, StateRead, Watch, Watched
+from raftpi.kv.reserve import NamedNeed, Need
 
 
 class StateMachine(Protocol):
@@ -109,6 +110,15 @@ class RequestMachine(MeteredMachine, Protocol):
         This is 0 if it was applied before. For a command of feature level 1, it is at most its
         length and GROWTH_OVERHEAD_BYTES.
         """
+
+    def reserve_need(self, command: bytes) -> Need | None:
+        """Return for what this command may use the reserve above the data limit, or None."""
+
+    def reserved_fit(self, need: NamedNeed, most_bytes: int) -> bool:
+        """Return whether the keys, or the locks, of services and jobs take at most `most_bytes`."""
+
+    def lease_names(self, lease: int) -> tuple[Collection[bytes], Collection[bytes]] | None:
+        """See `LeaseMachine`."""
 
 
 class SnapshotMachine(Protocol):
