@@ -216,6 +216,8 @@ class ReportStatus:
     - `check_failure`, `delivery_failure`: why the last check or the last message failed, or empty
     - `can_send`: whether this board is configured to send messages; `message_number` and
       `message_digest` identify the last message that it knows, so that no other board repeats it
+    - `entries_digest`: a digest of the entries in one-board.toml without the commands of their
+      checks, or "none" if there are no entries. None if this is not known
     """
 
     written_us_ago: int = -1
@@ -227,6 +229,7 @@ class ReportStatus:
     can_send: bool = False
     message_number: int = 0
     message_digest: str = ""
+    entries_digest: str | None = None
 
 
 @frozen_dataclass(kw_only=True)

@@ -59,6 +59,7 @@ def read_report(path: Path) -> Report | None:
     """Return the report, or None if there is none. An unusable file counts as a failed check."""
     try:
         values = _document(Report()) | json.loads(path.read_bytes())
+        entries_digest = values["entries_digest"]
         status = ReportStatus(
             differing=tuple(map(shortened, values["differing"])),
             has_majority=bool(values["has_majority"]),
@@ -67,6 +68,7 @@ def read_report(path: Path) -> Report | None:
             can_send=bool(values["can_send"]),
             message_number=_number(values["message_number"]),
             message_digest=shortened(values["message_digest"]),
+            entries_digest=None if entries_digest is None else shortened(entries_digest),
         )
         problems = [
             ProblemStatus(id=one["id"], reason=one["reason"], remedy=one["remedy"])

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from raftpi.health.access import access_problems
 from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
+from raftpi.health.entries import differing_entries
 from raftpi.health.instability import crashes, elections, missing_links
 from raftpi.health.leader import leader_with_quorum, unreached_leader
 from raftpi.health.manual_action import manual_action
@@ -92,6 +93,7 @@ def assess(
         *elections(statuses),
         *_backups(statuses),
         *_missed_changes(statuses),
+        *differing_entries(statuses),
         *(Problem("timing", text, remedy) for text, remedy in timing_problems(statuses)),
         *(Problem(one.kind, one.text, one.remedy) for one in access_problems(statuses)),
     ]

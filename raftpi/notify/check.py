@@ -38,7 +38,13 @@ class Check:
         settings_path: Path,
         survey: Callable[[], Sequence[NodeStatus | Offline]],
         entry_problems: Callable[[], list[Problem]] = list,
+        *,
+        unit_problems: Callable[[], list[Problem]] = list,
+        entries_digest: Callable[[], str | None] = lambda: None,
     ) -> None:
+        """Of the three functions about one-board.toml, only `entry_problems` needs a leader."""
+        self._unit_problems = unit_problems
+        self._entries_digest = entries_digest
         self._entry_problems = entry_problems
         self.sent: list[str] = []
         self._config, self._survey = config, survey
@@ -94,6 +100,7 @@ class Check:
         damage = self._state.release.problems(name, now_s()[0])
         has_leader = any(isinstance(one, NodeStatus) and one.leader for one in found)
         entries = self._entry_problems() if has_leader else []
+        entries = [*self._unit_problems(), *entries]
         self._own_problems = [*installation_problems(self._config), *damage, *entries, *recurring]
         # A board that has restarted learns from the others that what it has told is not over.
         forgotten = set(self._state.schedule.last.problems) - open_ids
@@ -174,6 +181,7 @@ class Check:
             can_send=self._settings.can_send,
             message_number=message.number,
             message_digest=message.digest,
+            entries_digest=self._entries_digest(),
         )
         problems = tuple(
             ProblemStatus(id=one.id, reason=one.reason, remedy=one.remedy)

@@ -16,6 +16,7 @@ from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import Config, load_config
 from raftpi.config.report_file import SERVICE_RUNTIME, report_path, settings_path
 from raftpi.errors import ConfigurationError, RaftpiError
+from raftpi.health.entries import NO_ENTRIES
 from raftpi.health.problem import Problem
 from raftpi.health.replicas import Comparison
 from raftpi.notify.check import Check
@@ -59,8 +60,15 @@ def notify(arguments: Namespace) -> int:
     lock_path.parent.mkdir(exist_ok=True)
     with lock_path.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        entries = partial(_entry_problems, cluster, config, settings.with_name(FILE_NAME))
-        check = Check(config, settings, lambda: survey(cluster(), None), entries)
+        entries_path = settings.with_name(FILE_NAME)
+        check = Check(
+            config,
+            settings,
+            lambda: survey(cluster(), None),
+            partial(_entry_problems, cluster, config, entries_path),
+            unit_problems=partial(_unit_problems, config, entries_path) if is_board else list,
+            entries_digest=partial(_entries_digest, entries_path),
+        )
         report = check.run(lambda: _compare(cluster()))
     for text in check.sent:
         print_line(text)
@@ -92,6 +100,22 @@ def _entry_problems(
     cluster = find()
     with open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key) as client:
         return entry_problems(client, config, path)
+
+
+def _unit_problems(config: Config, path: Path) -> list[Problem]:
+    if not path.exists():
+        return []
+    from raftpi.one_board.comparison import unit_problems
+
+    return unit_problems(path, config.me.name)
+
+
+def _entries_digest(path: Path) -> str | None:
+    if not path.exists():
+        return NO_ENTRIES
+    from raftpi.one_board.comparison import entries_digest
+
+    return entries_digest(path)
 
 
 def _compare(cluster: ClusterEndpoints) -> Comparison:

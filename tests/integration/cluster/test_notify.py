@@ -8,8 +8,10 @@ import pytest
 
 from raftpi.cli import connection
 from raftpi.cli.main import main
+from raftpi.client import Client
 from raftpi.config.file import load_config
 from raftpi.config.report_file import read_report, report_path
+from raftpi.health.cluster_health import assess
 from raftpi.notify import check
 from raftpi.notify.state import state_paths
 from tests.support.receiver import receiving, requests
@@ -60,3 +62,24 @@ def test_an_outage_is_told_once_and_its_end_after_a_reboot(make_cluster, tmp_pat
     assert texts[0].startswith("Test message")
     assert texts[1:] == ["The cluster is down", "The cluster is healthy"]
     assert cluster.clean() == (settings,)
+
+
+@pytest.mark.slow
+def test_the_verdict_names_the_board_whose_entries_are_gone(make_cluster, monkeypatch):
+    monkeypatch.setattr("raftpi.cli.commands.notify._entry_problems", lambda *_: [])
+    cluster = make_cluster(3)
+    paths = [Path(cluster.node(number).config) for number in (1, 2, 3)]
+    for path in paths:
+        path.with_name("notify.toml").touch(0o600)
+    for path in paths[:2]:
+        path.with_name("one-board.toml").write_text("[heater]")
+    cluster.start()
+    for path in paths:
+        assert main(["notify", "--config", str(path)]) == 0
+
+    def named():
+        ids = [problem.id for problem in assess(client.survey()).problems]
+        return [problem_id for problem_id in ids if problem_id.startswith("entries_")]
+
+    with Client(cluster.endpoints()) as client:
+        wait_until(lambda: named() == ["entries_differ:pi3"], "pi3 is named", 60)

@@ -1,0 +1,41 @@
+"""Whether all boards have the same services and jobs in one-board.toml."""
+
+from collections.abc import Iterable
+
+from raftpi.health.problem import Problem
+from raftpi.status import NodeStatus
+
+# What stands in `ReportStatus.entries_digest` if a board has no entries.
+NO_ENTRIES = "none"
+REMEDY = (
+    "run `make boards`, or `sudo raftpi one-board apply` with the same file on every board, and "
+    "wait two minutes for the next check"
+)
+
+
+def differing_entries(statuses: Iterable[NodeStatus]) -> list[Problem]:
+    """Return a problem for each board whose entries are not those of a majority.
+
+    Only the boards that report their entries count.
+    """
+    digests = {
+        status.name: status.report.entries_digest
+        for status in sorted(statuses, key=lambda status: status.id)
+        # Without a timer, nothing would replace the report of a single run by hand.
+        if status.report.entries_digest is not None and status.report.written_us_ago >= 0
+    }
+    problems = []
+    for name, digest in digests.items():
+        others = [other for other in digests if digests[other] != digest]
+        if 2 * len(others) < len(digests):
+            continue
+        if digest == NO_ENTRIES:
+            reason = f"{name} has no entries in one-board.toml, unlike {' and '.join(others)}"
+        else:
+            reason = (
+                f"the entries in one-board.toml on {name} differ from those on "
+                f"{' and '.join(others)}"
+            )
+        reason += ", so a service or job could run twice"
+        problems.append(Problem(f"entries_differ:{name}", reason, REMEDY))
+    return problems

@@ -1,0 +1,60 @@
+"""What the regular check needs to compare a board's entries with other boards and its units."""
+
+import hashlib
+import json
+from pathlib import Path
+
+from raftpi.errors import ConfigurationError
+from raftpi.health.entries import NO_ENTRIES
+from raftpi.health.problem import Problem
+from raftpi.one_board import units
+from raftpi.one_board.entries import Entry, read_entries
+
+DIGEST_CHARS = 16
+
+
+def entries_digest(path: Path) -> str | None:
+    """Return `ReportStatus.entries_digest` for the entries in this file, which must exist.
+
+    Return None if the file is invalid. That is a problem of its own.
+    """
+    try:
+        entries = read_entries(path)
+    except ConfigurationError:
+        return None
+    if not entries:
+        return NO_ENTRIES
+    text = json.dumps({entry.name: _public_settings(entry) for entry in entries}, sort_keys=True)
+    return hashlib.sha256(text.encode()).hexdigest()[:DIGEST_CHARS]
+
+
+def _public_settings(entry: Entry) -> dict[str, object]:
+    # Boards of different releases compare the result. Without the defaults, one can add a setting.
+    settings = {
+        name: value
+        for name, value in entry._asdict().items()
+        if value != Entry._field_defaults.get(name)
+    }
+    if entry.check:
+        # It may contain a password, and every client could test guesses against the digest.
+        settings["check"] = True
+    return settings
+
+
+def unit_problems(path: Path, board: str) -> list[Problem]:
+    """Return a problem if this board lacks the guards or units for the entries in this file."""
+    problem_id = f"entries_not_installed:{board}"
+    try:
+        entries = read_entries(path)
+        names = [entry.name for entry in entries if not units.is_installed(entry, board)]
+    except ConfigurationError:
+        return []  # `entry_problems` reports it
+    except OSError as error:
+        reason = f"{board} cannot check the units of its services and jobs ({error})"
+        return [Problem(problem_id, reason, "let every user read that file and its directory")]
+    if not names:
+        return []
+    reason = f"the units on {board} are missing or have other settings for {', '.join(names)}"
+    return [
+        Problem(problem_id, reason, "run `make boards`, or `sudo raftpi one-board apply` there")
+    ]
