@@ -58,7 +58,8 @@ def parse_entries(document: object) -> list[Entry]:
         except ValueError as error:
             raise ConfigurationError(f"the entry {name!r}: {error}") from error
         for other in entries:
-            if entry.name == other.name or "" != entry.address == other.address:
+            has_same_address = bool(entry.address) and entry.address == other.address
+            if entry.name == other.name or has_same_address:
                 raise ConfigurationError(
                     f"the entry {name!r} has the name or address of {other.name}"
                 )
@@ -69,9 +70,11 @@ def parse_entries(document: object) -> list[Entry]:
 def check_boards(entries: Sequence[Entry], members: Sequence[str]) -> None:
     """Raise ConfigurationError if an entry names a board that is not among `members`."""
     for entry in entries:
-        for board in sorted(set(entry.boards) - set(members)):
+        unknown = sorted(set(entry.boards) - set(members))
+        if unknown:
             raise ConfigurationError(
-                f"the entry {entry.name!r}: there is no board {board!r}, only {', '.join(members)}"
+                f"the entry {entry.name!r}: there is no board {unknown[0]!r}, "
+                f"only {', '.join(members)}"
             )
 
 

@@ -3,6 +3,7 @@
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -10,7 +11,7 @@ from urllib.parse import urlsplit
 
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, UsageError
-from raftpi.one_board import calendar, units
+from raftpi.one_board import calendar, dependents, edits, units
 from raftpi.one_board.address import Address
 from raftpi.one_board.entries import Entry, check_boards
 from raftpi.one_board.holder import HOLDS
@@ -22,9 +23,27 @@ from raftpi.transport.resolver import last_addresses, look_up_all
 LOOKUP_WAIT_S = 3.0
 
 
-class Change(NamedTuple):
-    """`make` raises RaftpiError and OSError. Call it before you ask for the next change."""
+class Kind(StrEnum):
+    """What a change does. `apply --json` prints these values, and the role decides by them."""
 
+    DROP = "drop"
+    INSTALL = "install"  # of an entry that is new, or has other settings
+    UPDATE = "update"  # of what systemd knows; all goes on running
+    STOP_COPY = "stop_copy"
+    WRITE_ENTRIES = "write_entries"
+    DELETE_ENTRIES = "delete_entries"
+    START = "start"
+    RESTART_HOLDER = "restart_holder"
+    RESTART_UNIT = "restart_unit"
+
+
+class Change(NamedTuple):
+    """One step of `apply`.
+
+    `make` raises RaftpiError and OSError. Call it before you ask for the next change.
+    """
+
+    kind: Kind
     text: str
     make: Callable[[], object]
 
@@ -50,7 +69,7 @@ def _check_entry(entry: Entry, config: Config) -> None:
         raise UsageError(mistake)
 
 
-def _owner_of(address: str, config: Config) -> str:
+def _owner_of(address: str, config: Config) -> str | None:
     words = ["ip", "-4", "-oneline", "address", "show", "to", address, "-deprecated"]
     if subprocess.run(words, capture_output=True, check=False).stdout:
         return config.me.name
@@ -58,7 +77,9 @@ def _owner_of(address: str, config: Config) -> str:
     # A board resolves its own name to all its addresses.
     look_up_all([host for host, name in hosts.items() if name != config.me.name], LOOKUP_WAIT_S)
     owners = [name for host, name in hosts.items() if address in (host, *last_addresses(host))]
-    return owners[0] if owners else Address(address).other_use()
+    if owners:
+        return owners[0]
+    return Address(address).other_use() or None
 
 
 def dropped_names(entries: Sequence[Entry]) -> list[str]:
@@ -66,38 +87,76 @@ def dropped_names(entries: Sequence[Entry]) -> list[str]:
     return sorted(units.installed_names() - {entry.name for entry in entries})
 
 
-def guard_changes(entries: Sequence[Entry], board: str) -> Iterator[Change]:
-    """Yield what ends dropped and changed entries, installs the files, and stops other copies."""
+def drop_changes(entries: Sequence[Entry]) -> Iterator[Change]:
+    """Yield what ends the entries that are installed, but not among `entries`."""
     for name in dropped_names(entries):
-        yield Change(f"stop, disable and drop {name}", partial(_replace, name, {}))
+        yield Change(Kind.DROP, f"stop, disable and drop {name}", partial(_replace, name, {}))
+
+
+def guard_changes(entries: Sequence[Entry], board: str, timing_name: str) -> Iterator[Change]:
+    """Yield what ends changed entries, installs the files, and stops other copies."""
     for entry in entries:
-        name, own, files = entry.name, Units(entry.name), units.wanted_files(entry, board)
+        name = entry.name
+        own = Units(name)
+        files = units.wanted_files(entry, board, timing_name)
         if not units.is_installed(entry, board):
-            yield Change(f"install the units for {name}", partial(_replace, name, files))
+            text = f"install the units for {name}"
+            yield Change(Kind.INSTALL, text, partial(_replace, name, files))
         elif own.installed() != files or _needs_reload(entry):
-            yield Change(f"update the units for {name}", partial(_write, files))
+            yield Change(Kind.UPDATE, f"update the units for {name}", partial(_write, files))
         if entry.unit and not is_stopped(entry.unit) and is_stopped(own.fence):
-            yield Change(f"stop {name}, which runs without the lock", partial(_stop, entry.unit))
+            text = f"stop {name}, which runs without the lock"
+            yield Change(Kind.STOP_COPY, text, partial(_stop, entry.unit))
+    # Otherwise the warnings would be about what these units were before.
+    if edited := dependents.not_reloaded(entries):
+        text = f"update systemd with the edited {', '.join(edited)}"
+        yield Change(Kind.UPDATE, text, partial(systemctl, "daemon-reload"))
 
 
-def start_changes(entries: Sequence[Entry], board: str, *, may_move: bool) -> Iterator[Change]:
-    """Yield what starts the entries, and restarts those of another release.
+def start_changes(
+    entries: Sequence[Entry], board: str, timing_name: str, *, may_move: bool
+) -> Iterator[Change]:
+    """Yield what starts the entries, and restarts outdated holders and edited services.
 
-    If all boards first do this without `may_move`, an upgrade moves each entry once.
+    If all boards first do this without `may_move`, a new release or timing moves each entry once.
     """
-    for entry in (one for one in entries if one.is_for(board)):
-        unit = Units(entry.name).timer if entry.calendar else Units(entry.name).holder
+    for entry in entries:
+        if not entry.is_for(board):
+            continue
+        own = Units(entry.name)
+        unit = own.timer if entry.calendar else own.holder
         if properties(unit, "UnitFileState", "ActiveState") != ["enabled", "active"]:
-            yield Change(f"enable and start {unit}", partial(systemctl, "enable", "--now", unit))
-        process_id, status = properties(unit, "MainPID", "StatusText")
-        if _is_outdated(process_id) and (may_move or status != HOLDS):
-            yield Change(f"restart {unit} with this release", partial(systemctl, "restart", unit))
+            start = partial(systemctl, "enable", "--now", unit)
+            yield Change(Kind.START, f"enable and start {unit}", start)
+        # Each run of a job has a new holder, and starts the unit as it is then.
+        if not entry.calendar:
+            yield from _restarts(entry, timing_name, may_move=may_move)
 
 
-def _is_outdated(process_id: str) -> bool:
-    with suppress(FileNotFoundError, ProcessLookupError):
-        return units.RELEASE.encode() not in Path("/proc", process_id, "environ").read_bytes()
-    return False
+def _restarts(entry: Entry, timing_name: str, *, may_move: bool) -> Iterator[Change]:
+    holder = Units(entry.name).holder
+    process_id, status = properties(holder, "MainPID", "StatusText")
+    if status == HOLDS and not may_move:
+        return
+    if news := _news_for(process_id, timing_name):
+        restart = partial(systemctl, "restart", holder)
+        yield Change(Kind.RESTART_HOLDER, f"restart {holder} with {news}", restart)
+    elif may_move and edits.runs_old_unit(entry):
+        text = f"restart {entry.name}, whose unit was edited"
+        yield Change(Kind.RESTART_UNIT, text, partial(edits.restart, entry))
+
+
+def _news_for(process_id: str, timing_name: str) -> str | None:
+    """Return what a holder would get by a restart, or None if it is up to date or does not run."""
+    try:
+        environment = Path("/proc", process_id, "environ").read_bytes().split(b"\0")
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+    if units.RELEASE.encode() not in environment:
+        return "this release"
+    if units.timing_variable(timing_name).encode() not in environment:
+        return f"the timing {timing_name}"
+    return None
 
 
 def _needs_reload(entry: Entry) -> bool:
@@ -108,7 +167,7 @@ def _needs_reload(entry: Entry) -> bool:
 def _replace(name: str, files: dict[str, str]) -> None:
     """End all that runs for an entry, and give it these files."""
     own = Units(name)
-    surplus = [one for one in own.installed() if one not in files]
+    surplus = [path for path in own.installed() if path not in files]
     ended = [own.timer, own.holder, own.fence]
     if own.guard not in files and {own.guard, own.fence}.intersection(surplus):
         ended += [f"{name}.{kind}" for kind in ("timer", "socket", "path", "service")]
@@ -125,6 +184,7 @@ def _replace(name: str, files: dict[str, str]) -> None:
 
 
 def _stop(unit: str) -> None:
+    # Even for a stopped unit, systemd would stop all units that require it.
     if not is_stopped(unit):
         systemctl("stop", unit)
         systemctl("kill", "--signal=KILL", unit, may_fail=True)  # for KillMode=process

@@ -8,10 +8,16 @@ from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
 
 DIRECTORY = Path("/etc/systemd/system")
+RUNTIME_DIRECTORY = Path("/run/raftpi-one-board")
 # It is read after override.conf, which could reset the conditions.
 GUARD_NAME = "zz-raftpi-one-board.conf"
 # Tells the holders of one release from those of another.
 RELEASE = f"RAFTPI_RELEASE={zlib.crc32(bytes(Path(__file__).parent)):08x}"
+# The fence runs this before the unit starts, and `apply` to see whether it was edited since. The
+# first part tells whether systemd has read the files that the second part prints.
+CHECKSUM_COMMAND = (
+    "(systemctl show --property=NeedDaemonReload {unit}; systemctl cat {unit}) | cksum"
+)
 
 _GUARD = """\
 [Unit]
@@ -22,6 +28,7 @@ ConditionPathExists={flag}
 # After a failure, the next board has its turn.
 Restart=no
 """
+_GUARD_OF_A_JOB = "RemainAfterExit=no\n"
 _FENCE = """\
 [Unit]
 Description=Permission for {name} to run on this board
@@ -33,6 +40,7 @@ StartLimitIntervalSec=0
 [Service]
 Type=oneshot
 RemainAfterExit=yes
+ExecStartPre=-sh -c '{checksum_command} > {checksum}'
 # Only the holder creates this file, so no other start or restart of this unit succeeds.
 ExecStart=mv {flag}.next {flag}
 # The unit's own timeout would apply to each step of its stop anew.
@@ -55,7 +63,7 @@ StartLimitIntervalSec=0
 Type=notify
 NotifyAccess=main
 ExecStart=/usr/local/bin/raftpi one-board run {name}
-Environment=MALLOC_ARENA_MAX=1 RES_OPTIONS=timeout:1 {release}
+Environment=MALLOC_ARENA_MAX=1 RES_OPTIONS=timeout:1 {release} {timing}
 RuntimeDirectory=raftpi-one-board/{name}
 KillMode=mixed
 TimeoutStopSec={stop_s}s 30s
@@ -70,6 +78,8 @@ ProtectHome=read-only
 """
 _OF_AN_ADDRESS = "ExecStopPost=-ip -4 address flush to {address}/32 deprecated\n"
 _OF_A_SERVICE = """\
+# This ends a pause. A minimal Debian has `kill` only in the shell.
+ExecReload=sh -c 'kill -HUP $MAINPID'
 CPUWeight=1000
 # For a standby that hangs. On the holder, a timer of the kernel comes first.
 WatchdogSec={stop_s}s 60s
@@ -107,44 +117,73 @@ class Units:
         self.timer = f"raftpi-holder@{name}.timer"
         self.fence = f"raftpi-fence@{name}.service"
         self.guard = f"{name}.service.d/{GUARD_NAME}"
-        self.flag = Path("/run/raftpi-one-board", name, "held")
+        self.flag = RUNTIME_DIRECTORY / name / "held"
+        # What CHECKSUM_COMMAND has printed for the running unit.
+        self.checksum = self.flag.with_name("unit-checksum")
 
     def installed(self) -> dict[str, str]:
         """Return the texts of the files that exist, by their paths in `DIRECTORY`."""
-        paths = {one: DIRECTORY / one for one in (self.timer, self.holder, self.fence, self.guard)}
-        return {n: path.read_text(errors="replace") for n, path in paths.items() if path.exists()}
+        texts = {}
+        for name in (self.timer, self.holder, self.fence, self.guard):
+            if (DIRECTORY / name).exists():
+                texts[name] = (DIRECTORY / name).read_text(errors="replace")
+        return texts
 
 
 def installed_names() -> set[str]:
     """Return the names of the entries of which this board has any file."""
     units = [*DIRECTORY.glob("raftpi-holder@?*.*"), *DIRECTORY.glob("raftpi-fence@?*.*")]
     guards = DIRECTORY.glob(f"*.service.d/{GUARD_NAME}")
-    return {path.stem.partition("@")[2] for path in units if path.is_file()} | {
-        path.parent.name.removesuffix(".service.d") for path in guards
-    }
+    with_unit = {path.stem.partition("@")[2] for path in units if path.is_file()}
+    with_guard = {path.parent.name.removesuffix(".service.d") for path in guards}
+    return with_unit | with_guard
 
 
-def wanted_files(entry: Entry, board: str) -> dict[str, str]:
+def timing_variable(timing_name: str) -> str:
+    """Return the variable that tells the holders that were started with this timing from others."""
+    return f"RAFTPI_HOLDER_TIMING={timing_name}"
+
+
+def wanted_files(entry: Entry, board: str, timing_name: str) -> dict[str, str]:
     """Return what `Units.installed` should return on this board."""
-    units, texts = Units(entry.name), {}
-    if entry.unit:
-        texts[units.guard] = _GUARD + "RemainAfterExit=no\n" * bool(entry.calendar)
-    if entry.is_for(board):
-        kind = _OF_A_JOB if entry.calendar else _OF_A_SERVICE
-        texts[units.holder] = _HOLDER + _OF_AN_ADDRESS * bool(entry.address) + kind
-        if entry.unit:
-            texts[units.fence] = _FENCE
-        if entry.calendar:
-            texts[units.timer] = _TIMER
-    values = {**vars(units), **entry._asdict(), "release": RELEASE}
-    return {name: _head(entry) + text.format_map(values) for name, text in texts.items()}
+    values = {
+        **vars(Units(entry.name)),
+        **entry._asdict(),
+        "release": RELEASE,
+        "timing": timing_variable(timing_name),
+        "checksum_command": CHECKSUM_COMMAND.format(unit=entry.unit),
+    }
+    templates = _templates(entry, board)
+    return {name: _head(entry) + text.format_map(values) for name, text in templates.items()}
 
 
 def is_installed(entry: Entry, board: str) -> bool:
     """Return whether the files were written for these settings, perhaps by another release."""
     found = Units(entry.name).installed()
-    is_complete = found.keys() == wanted_files(entry, board).keys()
+    is_complete = found.keys() == _templates(entry, board).keys()
     return is_complete and all(text.startswith(_head(entry)) for text in found.values())
+
+
+def _templates(entry: Entry, board: str) -> dict[str, str]:
+    units = Units(entry.name)
+    texts = {}
+    if entry.unit:
+        texts[units.guard] = _GUARD
+        if entry.calendar:
+            texts[units.guard] += _GUARD_OF_A_JOB
+    if not entry.is_for(board):
+        return texts
+    texts[units.holder] = _HOLDER
+    if entry.address:
+        texts[units.holder] += _OF_AN_ADDRESS
+    if entry.unit:
+        texts[units.fence] = _FENCE
+    if entry.calendar:
+        texts[units.holder] += _OF_A_JOB
+        texts[units.timer] = _TIMER
+    else:
+        texts[units.holder] += _OF_A_SERVICE
+    return texts
 
 
 def _head(entry: Entry) -> str:
@@ -164,9 +203,17 @@ def systemctl(*words: str, may_fail: bool = False) -> str:
 
 def properties(unit: str, *names: str) -> list[str]:
     """Return these properties of a unit. Raises what `systemctl` does."""
-    lines = systemctl("show", f"--property={','.join(names)}", unit).splitlines()
-    found = dict(line.partition("=")[::2] for line in lines)
+    found = parse_properties(systemctl("show", f"--property={','.join(names)}", unit))
     return [found.get(name, "") for name in names]
+
+
+def parse_properties(output: str) -> dict[str, str]:
+    """Return the values by name from what `systemctl show` prints for one unit."""
+    found = {}
+    for line in output.splitlines():
+        name, _, value = line.partition("=")
+        found[name] = value
+    return found
 
 
 def is_stopped(unit: str) -> bool:
@@ -175,10 +222,10 @@ def is_stopped(unit: str) -> bool:
     return state in ("inactive", "failed") and not group
 
 
-def unit_obstacle(unit: str) -> str:
-    """Return why this board could not run a unit safely, or "". `unit` may be ""."""
-    if not unit:
-        return ""
+def unit_obstacle(unit: str) -> str | None:
+    """Return why this board could not run an entry's `unit` safely, or None if it could."""
+    if not unit:  # an address alone
+        return None
     state, drop_ins = properties(unit, "LoadState", "DropInPaths")
     if state != "loaded":
         return f"the unit {unit} is {'not installed' if state == 'not-found' else state}"
@@ -187,11 +234,16 @@ def unit_obstacle(unit: str) -> str:
     return misnamed(unit)
 
 
-def misnamed(unit: str) -> str:
-    """Return why a guard for this name would miss the real service, or ""."""
-    name, kind, parts, *needed = properties(unit, "Id", "Type", "ConsistsOf", "Wants", "Requires")
+def misnamed(unit: str) -> str | None:
+    """Return why a guard for this name would miss the real service, or None if it would not."""
+    name, kind, parts, wanted, required = properties(
+        unit, "Id", "Type", "ConsistsOf", "Wants", "Requires"
+    )
     # systemd starts what a unit wants even if the unit's own condition fails.
-    for part in sorted(set(parts.split()) & set(" ".join(needed).split())):
-        if kind == "oneshot" and part.endswith(".service"):
+    started = {*wanted.split(), *required.split()}
+    for part in sorted(parts.split()):
+        if kind == "oneshot" and part in started and part.endswith(".service"):
             return f"{unit} starts {part} on every board. Make that the entry"
-    return "" if name == unit else f"{unit} is another name of {name}. Make that the entry"
+    if name != unit:
+        return f"{unit} is another name of {name}. Make that the entry"
+    return None

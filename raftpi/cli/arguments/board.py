@@ -91,12 +91,15 @@ def add_one_board(commands: Commands) -> None:
     apply.add_argument(
         "--until",
         choices=("guards", "standbys"),
-        help="guards: start nothing yet. standbys: after an upgrade, do not restart a holder yet",
+        help="guards: start nothing yet. standbys: do not restart what runs on this board yet",
     )
     apply.add_argument(
         "--drop", action="store_true", help="stop and disable entries that FILE no longer has"
     )
     apply.add_argument("--dry-run", action="store_true", help="only print what would be done")
+    apply.add_argument("--json", action="store_true", help="print the changes and warnings as JSON")
+    text = "end the pauses after failures, and wait until each service works or has failed"
+    add_board_config(action("verify", text, module="holder"))
     action("remove", "stop, disable and drop all entries on this board")
     for parser in (
         action("trigger", "run a job now", "photo-backup", "holder"),

@@ -3,66 +3,86 @@
 import grp
 import os
 from argparse import Namespace
+from collections.abc import Iterator
 from functools import partial
 from itertools import chain
 from pathlib import Path
 
-from raftpi.cli.output import print_line
+from raftpi.cli.output import print_json, print_line, print_note
 from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import load_config
 from raftpi.errors import Refused, UsageError
 from raftpi.one_board import FILE_NAME, installation
 from raftpi.one_board.entries import read_entries
-from raftpi.one_board.installation import Change
+from raftpi.one_board.installation import Change, Kind
+from raftpi.one_board.warnings import entry_warnings
 from raftpi.system.durable_file import replace_file
 
 INSTALLED = Path(DEFAULT_PATH).with_name(FILE_NAME)
 # A check may contain a password, and the regular check reads the file.
 MODE = 0o640
+OWNER_ID = 0
 
 
 def apply(arguments: Namespace) -> int:
-    """Install the entries of a file, and print each change."""
+    """Install the entries of a file, and print each change and the warnings."""
     need_root()
-    source, config = Path(arguments.file or INSTALLED), load_config(DEFAULT_PATH)
-    entries, board = read_entries(source), config.me.name
+    source = Path(arguments.file or INSTALLED)
+    config = load_config(DEFAULT_PATH)
+    entries = read_entries(source)
     installation.check_entries(entries, config)
     if (dropped := installation.dropped_names(entries)) and not arguments.drop:
         raise Refused(
             f"this would stop and disable {', '.join(dropped)}. If you mean it, add --drop, or for "
             "a playbook raftpi_drop_entries=true"
         )
-    starts = installation.start_changes(entries, board, may_move=arguments.until is None)
-    for change in chain(
-        installation.guard_changes(entries, board),
+    board = config.me.name
+    timing_name = config.cluster.timing_name
+    steps = [
+        installation.drop_changes(entries),
+        installation.guard_changes(entries, board, timing_name),
         _file_changes(source.read_bytes() if entries else None),
-        () if arguments.until == "guards" else starts,
-    ):
-        print_line(change.text)
+    ]
+    if arguments.until != "guards":
+        may_move = arguments.until is None
+        steps.append(installation.start_changes(entries, board, timing_name, may_move=may_move))
+    changes = []
+    for change in chain(*steps):
+        changes.append({"kind": change.kind, "text": change.text})
+        if not arguments.json:
+            print_line(change.text)
         if not arguments.dry_run:
             change.make()
+    warnings = entry_warnings(entries)
+    if arguments.json:
+        print_json({"changes": changes, "warnings": warnings})
+    else:
+        for warning in warnings:
+            print_note(f"warning: {warning}")
     return 0
 
 
 def remove(_: Namespace) -> int:
     """Drop all entries on this board."""
     need_root()
-    for change in chain(installation.guard_changes([], ""), _file_changes(None)):
+    for change in chain(installation.drop_changes([]), _file_changes(None)):
         print_line(change.text)
         change.make()
     return 0
 
 
-def _file_changes(content: bytes | None) -> list[Change]:
+def _file_changes(content: bytes | None) -> Iterator[Change]:
     if content is None:
-        return [Change(f"delete {INSTALLED}", INSTALLED.unlink)] * INSTALLED.exists()
-    owner = 0, grp.getgrnam("raftpi").gr_gid
+        if INSTALLED.exists():
+            yield Change(Kind.DELETE_ENTRIES, f"delete {INSTALLED}", INSTALLED.unlink)
+        return
+    owner = (OWNER_ID, grp.getgrnam("raftpi").gr_gid)
     if INSTALLED.exists() and INSTALLED.read_bytes() == content:
         found = INSTALLED.stat()
-        if (found.st_uid, found.st_gid, found.st_mode & 0o777) == (*owner, MODE):
-            return []
+        if (found.st_uid, found.st_gid) == owner and found.st_mode & 0o777 == MODE:
+            return
     write = partial(replace_file, INSTALLED, content, mode=MODE, owner=owner)
-    return [Change(f"write {INSTALLED}", write)]
+    yield Change(Kind.WRITE_ENTRIES, f"write {INSTALLED}", write)
 
 
 def need_root() -> None:

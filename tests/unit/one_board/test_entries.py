@@ -57,13 +57,13 @@ def test_mistakes_are_named(text, said):
 
 def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
     entry = Entry("a", "a.service", boards=("pi1",))
-    assert [*units.wanted_files(entry, "pi2")] == [units.Units("a").guard]
+    assert [*units.wanted_files(entry, "pi2", "wired")] == [units.Units("a").guard]
 
 
 @pytest.mark.parametrize(
     ("shown", "said"),
     [
-        ("Id=a.service\nType=simple\nConsistsOf=b.service\nWants=b.service", ""),
+        ("Id=a.service\nType=simple\nConsistsOf=b.service\nWants=b.service", None),
         (
             "Id=a.service\nType=oneshot\nConsistsOf=a@1.service\nWants=a@1.service",
             "a.service starts a@1.service on every board",
@@ -73,4 +73,4 @@ def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
 )
 def test_a_name_that_stands_for_another_service_is_refused(monkeypatch, shown, said):
     monkeypatch.setattr(units, "systemctl", lambda *_: shown)
-    assert units.misnamed("a.service").partition(". ")[0] == said
+    assert units.misnamed("a.service") == (said and f"{said}. Make that the entry")

@@ -55,6 +55,8 @@ def wheel_features(wheel):
     - restore-lost: `raftpi restore` and `raftpi recover` accept any other board after --lost
     - notify: the command of raftpi-notify.timer
     - one-board: the command for raftpi_one_board
+    - one-board-json: `raftpi one-board apply --json`
+    - one-board-verify: `raftpi one-board verify`
     """
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()

@@ -1,0 +1,72 @@
+"""Filters for the results of `raftpi one-board apply`, as Ansible registers them.
+
+The kinds of changes are those of `Kind` in raftpi/one_board/installation.py.
+"""
+
+import json
+
+# These leave the entries as they are, so no unit can run twice if a board misses them.
+LOCAL_KINDS = ("update", "stop_copy", "restart_holder", "restart_unit")
+# Release 0.5.0 has no --json. Its lines begin with these words, which can no longer change.
+KINDS_OF_0_5_0 = {
+    "stop, disable and drop ": "drop",
+    "install ": "install",
+    "update ": "update",
+    "stop ": "stop_copy",
+    "write ": "write_entries",
+    "delete ": "delete_entries",
+    "enable and start ": "start",
+    "restart ": "restart_holder",
+}
+
+
+def entry_changes(result):
+    """Return the changes, each with its `kind` and `text`. A skipped command has none."""
+    return _document(result).get("changes", [])
+
+
+def needs_all_boards(changes):
+    """Return whether a unit could run twice if a board missed these changes."""
+    return any(change["kind"] not in LOCAL_KINDS for change in changes)
+
+
+def entry_warnings(hosts, hostvars):
+    """Return each warning of the last `apply` once. It names its boards, unless all have it."""
+    boards_by_warning = {}
+    for host in hosts:
+        result = hostvars[host].get("raftpi_entry_result", {})
+        if "stdout" not in result:
+            result = hostvars[host].get("raftpi_entry_preview", {})
+        for warning in _document(result).get("warnings", []):
+            boards_by_warning.setdefault(warning, []).append(host)
+    lines = []
+    for warning, boards in boards_by_warning.items():
+        place = "" if len(boards) == len(hosts) else f" on {', '.join(boards)}"
+        lines.append(f"WARNING{place}: {warning}")
+    return lines
+
+
+def _document(result):
+    output = result.get("stdout", "")
+    if output.startswith("{"):
+        return json.loads(output)
+    return {"changes": [{"kind": _old_kind(line), "text": line} for line in output.splitlines()]}
+
+
+def _old_kind(line):
+    for beginning, kind in KINDS_OF_0_5_0.items():
+        if line.startswith(beginning):
+            return kind
+    return "unknown"
+
+
+class FilterModule:
+    """The class that Ansible looks for."""
+
+    def filters(self):
+        """Return the filters by name."""
+        return {
+            "raftpi_entry_changes": entry_changes,
+            "raftpi_needs_all_boards": needs_all_boards,
+            "raftpi_entry_warnings": entry_warnings,
+        }

@@ -1,0 +1,48 @@
+"""Find out whether the unit of a running service was edited since its start, and restart it.
+
+The texts are compared, because the times of the files say too little: a generator writes its units
+anew at each reload, and a restart without a reload runs the old unit again.
+"""
+
+import subprocess
+from contextlib import suppress
+
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.units import CHECKSUM_COMMAND, Units, is_stopped
+
+
+def runs_old_unit(entry: Entry) -> bool:
+    """Return whether the service runs here, and its unit or a drop-in has changed since it began.
+
+    Raises RaftpiError and OSError.
+    """
+    own = Units(entry.name)
+    if not entry.unit or is_stopped(own.fence) or is_stopped(entry.unit):
+        return False
+    try:
+        at_start = own.checksum.read_bytes()
+    except FileNotFoundError:  # the holder has just ended
+        return False
+    return at_start != _checksum(entry.unit)
+
+
+def restart(entry: Entry) -> None:
+    """Restart the service if it still runs, while its holder keeps the lock. Raises OSError.
+
+    If the start fails or takes too long, the holder deals with it and reports it.
+    """
+    checksum = _checksum(entry.unit)
+    with suppress(subprocess.TimeoutExpired):
+        subprocess.run(
+            ["systemctl", "try-restart", entry.unit],
+            capture_output=True,
+            check=False,
+            timeout=entry.stop_s + entry.start_s,
+        )
+    with suppress(FileNotFoundError):  # the directory ends with the holder
+        Units(entry.name).checksum.write_bytes(checksum)
+
+
+def _checksum(unit: str) -> bytes:
+    words = ["sh", "-c", CHECKSUM_COMMAND.format(unit=unit)]
+    return subprocess.run(words, capture_output=True, check=False).stdout

@@ -1,0 +1,350 @@
+"""`raftpi one-board apply`, with a model of systemd and a directory in place of /etc."""
+
+import json
+import os
+import subprocess
+import sys
+from collections import defaultdict
+from configparser import ConfigParser
+from types import SimpleNamespace
+
+import pytest
+
+from raftpi.cli.arguments import parse
+from raftpi.cli.commands import one_board
+from raftpi.errors import ConfigurationError, Refused
+from raftpi.one_board import installation, units
+from tests.deployment.ansible.paths import load
+
+role = load("filter_plugins/raftpi_entries.py")
+
+HEATER = "heater.service"
+HOLDER = "raftpi-holder@heater.service"
+FENCE = "raftpi-fence@heater.service"
+JOB = '[heater]\ncalendar = "03:00"'
+ENDS = ("stop", "kill", "restart", "try-restart")
+
+
+class Board:
+    """The board pi1. `shown` has the properties of its units, and `calls` what has changed them."""
+
+    def __init__(self, directory, capsys):
+        self.directory = directory
+        self.capsys = capsys
+        self.shown = defaultdict(dict)
+        self.calls = []
+        self.checksum = b"first"
+        self.own_addresses = []
+        self.processes = []
+        members = [SimpleNamespace(name=f"pi{n}", peer=f"tcp://127.0.0.{n}:7101") for n in (1, 2)]
+        self.config = SimpleNamespace(
+            me=members[0], members=members, cluster=SimpleNamespace(timing_name="wired")
+        )
+
+    def run(self, words, **_):
+        if words[0] == "sh":
+            output = self.checksum
+        elif words[0] == "ip":
+            output = " ".join(set(words) & set(self.own_addresses))
+        elif words[0] == "systemd-analyze":
+            output = "Next elapse: Mon 2100-01-04 03:00:00 UTC"
+        else:
+            output = self.systemctl(*words[1:])
+        return subprocess.CompletedProcess(words, 0, output, "")
+
+    def systemctl(self, verb, *words):
+        names = [word for word in words if not word.startswith("-")]
+        if verb == "show":
+            return "\n\n".join(map(self.show, names))
+        self.calls.append((verb, *names))
+        if verb == "daemon-reload":
+            for shown in self.shown.values():
+                shown.pop("NeedDaemonReload", None)
+        elif verb == "enable":
+            self.shown[names[0]] |= {"UnitFileState": "enabled", "ActiveState": "active"}
+        elif verb == "disable":
+            self.shown[names[0]]["UnitFileState"] = "disabled"
+        elif verb == "stop":
+            self.shown[names[0]]["ActiveState"] = "inactive"
+        elif verb == "restart":
+            self.start_holder()
+        return ""
+
+    def show(self, name):
+        shown = {"Id": name, "ActiveState": "inactive", "MainPID": 0} | self.shown[name]
+        return "\n".join(f"{key}={value}" for key, value in shown.items())
+
+    def unit_file(self, name):
+        parser = ConfigParser(strict=False, interpolation=None)
+        parser.read(units.DIRECTORY / name)
+        return parser
+
+    def start_holder(self, **changes):
+        """Start a process that has the environment which the holder's unit gives."""
+        variables = self.unit_file(HOLDER)["Service"]["Environment"].split()
+        environment = dict(variable.split("=") for variable in variables) | changes
+        words = [sys.executable, "-S", "-c", "print(flush=True); input()"]
+        pipe = subprocess.PIPE
+        process = subprocess.Popen(words, env=environment, stdin=pipe, stdout=pipe)
+        process.stdout.readline()
+        self.processes.append(process)
+        self.shown[HOLDER]["MainPID"] = process.pid
+
+    def hold(self):
+        self.shown[HOLDER]["StatusText"] = "runs here"
+        self.shown[FENCE]["ActiveState"] = "active"
+        self.shown[HEATER]["ActiveState"] = "active"
+        units.Units("heater").checksum.write_bytes(self.checksum)
+
+    def apply(self, text, *options):
+        path = self.directory / "new.toml"
+        path.write_text(text)
+        self.calls.clear()
+        assert one_board.apply(parse(["one-board", "apply", str(path), *options])) == 0
+        return self.capsys.readouterr()
+
+    def kinds(self, text, *options):
+        printed = json.loads(self.apply(text, "--json", *options).out)
+        return [change["kind"] for change in printed["changes"]]
+
+    def ended(self):
+        return [call for call in self.calls if call[0] in ENDS]
+
+    def files(self):
+        paths = units.DIRECTORY.rglob("*")
+        return {str(path.relative_to(units.DIRECTORY)) for path in paths if path.is_file()}
+
+
+@pytest.fixture
+def board(tmp_path, monkeypatch, capsys):
+    board = Board(tmp_path, capsys)
+    (tmp_path / "system").mkdir()
+    (tmp_path / "run/heater").mkdir(parents=True)
+    monkeypatch.setattr(subprocess, "run", board.run)
+    monkeypatch.setattr(units, "DIRECTORY", tmp_path / "system")
+    monkeypatch.setattr(units, "RUNTIME_DIRECTORY", tmp_path / "run")
+    monkeypatch.setattr(one_board, "INSTALLED", tmp_path / "one-board.toml")
+    monkeypatch.setattr(one_board, "OWNER_ID", os.getuid())
+    monkeypatch.setattr(one_board, "load_config", lambda _: board.config)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setattr("grp.getgrnam", lambda _: SimpleNamespace(gr_gid=os.getgid()))
+    yield board
+    for process in board.processes:
+        process.communicate(b"\n")
+
+
+@pytest.fixture
+def holder(board):
+    board.apply("[heater]")
+    board.start_holder()
+    board.hold()
+    return board
+
+
+def test_a_new_entry_is_installed_and_started_once(board):
+    board.shown[HEATER]["ActiveState"] = "active"
+    assert board.apply("[heater]").out.splitlines() == [
+        "install the units for heater",
+        "stop heater, which runs without the lock",
+        f"write {one_board.INSTALLED}",
+        f"enable and start {HOLDER}",
+    ]
+    assert board.ended() == [("stop", HEATER), ("kill", HEATER)]
+    assert board.files() == {HOLDER, FENCE, f"{HEATER}.d/{units.GUARD_NAME}"}
+    assert board.apply("[heater]") == ("", "")
+    assert board.calls == []
+
+
+def test_a_dry_run_changes_nothing(board):
+    assert board.kinds("[heater]", "--dry-run") == ["install", "write_entries", "start"]
+    assert not board.calls
+    assert not board.files()
+
+
+def test_until_guards_nothing_starts(board):
+    assert board.kinds("[heater]", "--until", "guards") == ["install", "write_entries"]
+
+
+def test_no_holder_starts_on_a_board_that_the_entry_is_not_for(board):
+    assert board.kinds('[heater]\nboards = ["pi2"]') == ["install", "write_entries"]
+
+
+def test_a_job_gets_a_timer(board):
+    board.apply(JOB)
+    assert board.calls[-1] == ("enable", "raftpi-holder@heater.timer")
+    assert "ExecReload" not in board.unit_file(HOLDER)["Service"]
+    guard = board.unit_file(units.Units("heater").guard)
+    assert guard["Service"]["RemainAfterExit"] == "no"
+
+
+def test_the_unit_ends_with_its_holder_and_starts_only_with_the_flag(board):
+    board.apply("[heater]")
+    assert board.unit_file(FENCE)["Unit"]["BindsTo"] == HOLDER
+    assert board.unit_file(FENCE)["Unit"]["PropagatesStopTo"] == HEATER
+    own = units.Units("heater")
+    assert board.unit_file(own.guard)["Unit"]["ConditionPathExists"] == str(own.flag)
+
+
+def test_the_fence_saves_the_checksum_that_apply_compares(board):
+    board.apply("[heater]")
+    command = units.CHECKSUM_COMMAND.format(unit=HEATER)
+    saves = f"-sh -c '{command} > {units.Units('heater').checksum}'"
+    assert board.unit_file(FENCE)["Service"]["ExecStartPre"] == saves
+
+
+def test_a_drop_needs_the_option_and_ends_everything(holder):
+    holder.shown[HEATER]["UnitFileState"] = "enabled"
+    with pytest.raises(Refused, match="this would stop and disable heater"):
+        holder.apply("")
+    assert not holder.calls
+    assert holder.kinds("", "--drop") == ["drop", "delete_entries"]
+    assert [call[1] for call in holder.calls if call[0] == "stop"] == [HOLDER, FENCE, HEATER]
+    assert ("disable", HEATER) in holder.calls
+    assert not holder.files()
+
+
+def test_remove_drops_all(holder):
+    one_board.remove(parse(["one-board", "remove"]))
+    printed = holder.capsys.readouterr().out.splitlines()
+    assert printed == ["stop, disable and drop heater", f"delete {one_board.INSTALLED}"]
+    assert not holder.files()
+
+
+@pytest.mark.parametrize("options", [(), ("--json",)], ids=["as 0.5.0 prints it", "JSON"])
+def test_the_role_drops_an_entry_only_with_all_boards(holder, options):
+    # After an interrupted run, the drop may be the only change that is left.
+    one_board.INSTALLED.unlink()
+    printed = holder.apply("", "--drop", "--dry-run", *options).out
+    changes = role.entry_changes({"stdout": printed})
+    assert [change["kind"] for change in changes] == ["drop"]
+    assert role.needs_all_boards(changes)
+
+
+def test_other_settings_stop_the_holder_first(holder):
+    assert holder.kinds("[heater]\nstop_s = 3", "--until", "guards")[0] == "install"
+    assert holder.ended()[0] == ("stop", HOLDER)
+
+
+@pytest.mark.parametrize("text", ["", "[heater]\nstop_s = 3"])
+def test_nothing_is_stopped_that_is_stopped(board, text):
+    board.apply("[heater]", "--until", "guards")
+    board.apply(text, "--drop")
+    assert board.ended() == []
+
+
+def test_files_of_another_release_are_updated_while_all_runs(holder):
+    path = units.DIRECTORY / FENCE
+    path.write_text(path.read_text().replace("CPUWeight=1000", ""))
+    assert holder.kinds("[heater]") == ["update"]
+    assert holder.calls == [("daemon-reload",)]
+
+
+@pytest.mark.parametrize("news", ["this release", "the timing wifi"])
+@pytest.mark.parametrize("is_standby", [True, False])
+def test_outdated_standbys_restart_before_the_holder(board, news, is_standby):
+    board.apply("[heater]")
+    if news == "this release":
+        board.start_holder(RAFTPI_RELEASE="older")
+    else:
+        board.start_holder()
+        board.config.cluster.timing_name = "wifi"
+    if not is_standby:
+        board.hold()
+    restart = f"restart {HOLDER} with {news}\n"
+    assert (restart in board.apply("[heater]", "--until", "standbys").out) == is_standby
+    assert board.apply("[heater]").out == ("" if is_standby else restart)
+    assert board.kinds("[heater]") == []
+
+
+def test_an_edited_service_is_restarted_once_and_keeps_its_holder(holder):
+    holder.checksum = b"second"
+    holder.shown[HEATER]["NeedDaemonReload"] = "yes"
+    assert holder.kinds("[heater]", "--until", "standbys") == ["update"]
+    assert holder.kinds("[heater]") == ["restart_unit"]
+    assert holder.calls == [("try-restart", HEATER)]
+    assert holder.kinds("[heater]") == []
+
+
+def test_a_unit_that_was_only_written_again_is_not_restarted(holder):
+    holder.shown[HEATER]["NeedDaemonReload"] = "yes"
+    assert holder.kinds("[heater]") == ["update"]
+
+
+def test_an_edit_restarts_nothing_on_a_former_holder(holder):
+    holder.checksum = b"second"
+    holder.shown[FENCE]["ActiveState"] = "inactive"
+    holder.shown[HEATER]["ActiveState"] = "inactive"
+    assert holder.kinds("[heater]") == []
+
+
+def test_a_running_job_is_not_interrupted(board):
+    board.apply(JOB)
+    board.start_holder(RAFTPI_RELEASE="older")
+    board.hold()
+    board.checksum = b"second"
+    board.config.cluster.timing_name = "wifi"
+    assert board.kinds(JOB) == ["update"]
+    assert board.ended() == []
+
+
+@pytest.mark.parametrize(
+    ("setting", "is_wanted", "is_warned"),
+    [
+        ("Requires", False, True),
+        ("Requires", True, True),
+        ("Requisite", False, True),
+        ("PartOf", False, True),
+        ("StopPropagatedFrom", False, True),
+        ("BindsTo", False, True),
+        ("BindsTo", True, False),
+        ("Wants", False, False),
+    ],
+)
+def test_a_unit_that_stays_stopped_is_named(holder, setting, is_wanted, is_warned):
+    (units.DIRECTORY / "sensor.service").touch()
+    holder.shown["sensor.service"][setting] = f"sysinit.target {HEATER}"
+    if is_wanted:
+        holder.shown[HEATER]["Wants"] = "sensor.service"
+    printed = holder.apply("[heater]")
+    assert printed.out == ""
+    assert (f"warning: sensor.service has {setting}={HEATER}" in printed.err) == is_warned
+
+
+def test_the_unit_of_a_package_is_named_with_both_remedies(holder):
+    holder.shown[HEATER]["RequiredBy"] = "sensor.service"
+    holder.shown["sensor.service"]["Requires"] = HEATER
+    (warning,) = json.loads(holder.apply("[heater]", "--json").out)["warnings"]
+    assert "write Wants= instead" in warning
+    assert f"BindsTo=, After= and WantedBy={HEATER}" in warning
+
+
+def test_systemd_reads_an_edited_dependent_unit(holder):
+    (units.DIRECTORY / "sensor.service.d").mkdir()
+    holder.shown["sensor.service"]["NeedDaemonReload"] = "yes"
+    assert holder.apply("[heater]").out == "update systemd with the edited sensor.service\n"
+    assert holder.calls == [("daemon-reload",)]
+
+
+def test_a_container_that_could_run_twice_is_named(holder):
+    start = "{ path=/usr/bin/docker ; argv[]=/usr/bin/docker start heater ; ignore_errors=no }"
+    holder.shown[HEATER]["ExecStart"] = start
+    assert f"warning: {HEATER} starts a Docker container" in holder.apply("[heater]").err
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ('[heater]\nboards = ["pi7"]', "there is no board 'pi7', only pi1, pi2"),
+        ('[heater]\naddress = "192.0.2.1"', "192.0.2.1 is the address of pi1"),
+        ('[heater]\naddress = "192.0.2.2"', "192.0.2.2 is the address of pi2"),
+        ("[alias]", "alias.service is another name of heater.service"),
+    ],
+)
+def test_an_entry_that_does_not_fit_changes_nothing(board, monkeypatch, text, said):
+    board.own_addresses = ["192.0.2.1"]
+    board.config.members[1].peer = "tcp://192.0.2.2:7101"
+    monkeypatch.setattr(installation, "look_up_all", lambda *_: None)
+    board.shown["alias.service"]["Id"] = HEATER
+    with pytest.raises(ConfigurationError, match=said):
+        board.apply(text)
+    assert not board.files()
