@@ -63,6 +63,13 @@ def test_a_new_computer_gets_the_inventory_and_access(monkeypatch, off, playbook
     assert credentials.public_key() in credentials.key_path().with_name("trusted.toml").read_text()
 
 
+def test_the_last_lines_name_a_failing_service(monkeypatch, capsys):
+    verdict = "The cluster needs attention:\n  mosquitto fails again and again"
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (False, verdict))
+    FakeAnsible().make_boards("pi1.local YES=1")
+    assert capsys.readouterr().out.rstrip().endswith(verdict)
+
+
 @pytest.mark.parametrize(("is_healthy", "last"), [(True, []), (False, ["verdict"])])
 def test_an_unchanged_run_describes_the_boards_once(monkeypatch, is_healthy, last):
     monkeypatch.setattr(credentials, "check_cluster", lambda: (is_healthy, ""))

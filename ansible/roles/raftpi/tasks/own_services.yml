@@ -3,9 +3,13 @@
 # everywhere, and no holder starts while an old copy runs.
 - name: Set up your own services
   vars:
+    raftpi_one_board_command: /usr/local/bin/raftpi one-board
+    raftpi_entries_copy: /run/raftpi-one-board.toml
     raftpi_apply_entries: >-
-      /usr/local/bin/raftpi one-board apply /run/raftpi-one-board.toml {{ '--drop' if raftpi_drop_entries | bool or ansible_check_mode else '' }}
-    raftpi_entries_differ: "{{ raftpi_entry_changes.stdout | default('') != '' }}"
+      {{ raftpi_one_board_command }} apply {{ raftpi_entries_copy }} {{ '--drop' if raftpi_drop_entries | bool or ansible_check_mode else '' }}
+      {{ '--json' if 'one-board-json' in raftpi_release_features.features else '' }}
+    raftpi_entry_changes: "{{ raftpi_entry_preview | raftpi_entry_changes }}"
+    raftpi_entries_differ: "{{ raftpi_entry_changes != [] }}"
     raftpi_missing_boards: >-
       {{ (raftpi_members | rejectattr('host', 'in', ansible_play_hosts) | list + raftpi_unlisted_members) | map(attribute='name') | list }}
   block:
@@ -16,7 +20,7 @@
         - name: Copy the entries to the memory of the board
           ansible.builtin.copy:
             content: "# Written by Ansible\n{{ raftpi_one_board | raftpi_as_toml }}"
-            dest: /run/raftpi-one-board.toml
+            dest: "{{ raftpi_entries_copy }}"
             mode: "0600"
           changed_when: false
           check_mode: false
@@ -24,7 +28,7 @@
 
         - name: Check the entries, and compare them with the board
           ansible.builtin.command: "{{ raftpi_apply_entries }} --dry-run"
-          register: raftpi_entry_changes
+          register: raftpi_entry_preview
           changed_when: raftpi_entries_differ
           check_mode: false
 
@@ -35,11 +39,11 @@
               raftpi_one_board was not applied, because a unit could then run twice. This run lacks {{ raftpi_missing_boards | join(', ') }}.
               Run it again with all boards, or remove a dead one (make boards-remove raftpi_board=NAME) and delete it in the inventory
             quiet: true
-          when: raftpi_entry_changes.stdout_lines | reject('match', 'update |restart |stop ') is any and not ansible_check_mode
+          when: raftpi_entry_changes | raftpi_needs_all_boards and not ansible_check_mode
 
         - name: Print what is to do for the entries
           ansible.builtin.debug:
-            msg: "{{ raftpi_entry_changes.stdout_lines | map('regex_replace', '^', inventory_hostname ~ ': ') }}"
+            msg: "{{ raftpi_entry_changes | map(attribute='text') | map('regex_replace', '^', inventory_hostname ~ ': ') }}"
           when: raftpi_entries_differ
 
         - name: Install the guards, and stop what must not run
@@ -63,15 +67,51 @@
           ansible.builtin.set_fact:
             raftpi_failed_own_task: "{{ ansible_failed_task.name | default(raftpi_own_tasks, true) }}"
 
-    - name: Start the standbys
-      ansible.builtin.command: "{{ raftpi_apply_entries }} --until standbys"
-      changed_when: true
-      when: raftpi_entries_differ
+    # Your own tasks may have edited a unit, which the comparison above could not see.
+    - name: Start and restart the services
+      when: raftpi_has_entries and (raftpi_entries_differ or raftpi_own_tasks is truthy) and not ansible_check_mode
+      block:
+        - name: Start the standbys
+          ansible.builtin.command: "{{ raftpi_apply_entries }} --until standbys"
+          register: raftpi_standby_result
+          changed_when: raftpi_standby_result | raftpi_entry_changes != []
 
-    - name: Restart the holders that have an older release
-      ansible.builtin.command: "{{ raftpi_apply_entries }}"
-      changed_when: true
-      when: "'restart ' in raftpi_entry_changes.stdout | default('')"
+        - name: Restart outdated holders and edited services
+          ansible.builtin.command: "{{ raftpi_apply_entries }}"
+          register: raftpi_entry_result
+          changed_when: raftpi_entry_result | raftpi_entry_changes != []
+
+    - name: Warn of what does not work well with the entries
+      ansible.builtin.debug:
+        msg: "{{ raftpi_entry_warnings }}"
+      vars:
+        raftpi_entry_warnings: "{{ ansible_play_hosts | raftpi_entry_warnings(hostvars) }}"
+      when: raftpi_entry_warnings != []
+      run_once: true
+
+    # A board may wait for another one to try a service. So all begin at once, however few forks Ansible has.
+    - name: Try the services
+      when: raftpi_one_board is truthy and 'one-board-verify' in raftpi_release_features.features and not ansible_check_mode
+      vars:
+        ansible_async_dir: /run/raftpi-verify
+        # The command ends by itself. This is more than it takes with the longest start_s.
+        raftpi_verify_limit_s: 3900
+      block:
+        - name: End the pauses of the services
+          ansible.builtin.command: "{{ raftpi_one_board_command }} verify"
+          async: "{{ raftpi_verify_limit_s }}"
+          poll: 0
+          register: raftpi_verify_job
+          changed_when: false
+
+        - name: Wait until each service works or has failed
+          ansible.builtin.async_status:
+            jid: "{{ raftpi_verify_job.ansible_job_id }}"
+          register: raftpi_verify_result
+          until: raftpi_verify_result is finished
+          retries: "{{ raftpi_verify_limit_s // 2 }}"
+          delay: 2
+          changed_when: false
 
     - name: Let the regular check see the services
       ansible.builtin.import_tasks: run_regular_check.yml

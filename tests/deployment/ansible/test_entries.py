@@ -1,0 +1,154 @@
+"""The role decides by the kinds of the changes of `raftpi one-board apply`, and shows warnings."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from raftpi.one_board.installation import Kind
+from tests.deployment.ansible.conftest import Run
+from tests.deployment.ansible.paths import ROLE, ROOT, load
+
+plugin = load("filter_plugins/raftpi_entries.py")
+
+FEATURES = json.loads((ROOT / "raftpi/features.json").read_text())["features"]
+# It notes its calls, and prints the file for each. `verify` ends only if both boards run it.
+COMMAND = """\
+cd "$(dirname "$0")"; board=$1; shift
+echo "$*" >> $board.calls
+case "$*" in
+    verify) touch $board.verifies
+        timeout 60 sh -c 'until test -e pi1.verifies -a -e pi2.verifies; do sleep 0.1; done';;
+    *--dry-run) cat preview;;
+    *) cat result;;
+esac
+"""
+
+
+def printed(*kinds: str, warnings: tuple[str, ...] = ()) -> str:
+    changes = [{"kind": kind, "text": "anything"} for kind in kinds]
+    return json.dumps({"changes": changes, "warnings": warnings})
+
+
+def test_only_changes_that_keep_the_entries_may_miss_a_board() -> None:
+    local = {kind for kind in [*Kind, "new"] if not plugin.needs_all_boards([{"kind": kind}])}
+    assert local == {Kind.UPDATE, Kind.STOP_COPY, Kind.RESTART_HOLDER, Kind.RESTART_UNIT}
+    assert plugin.needs_all_boards([{"kind": Kind.UPDATE}, {"kind": Kind.DROP}])
+    assert not plugin.needs_all_boards([])
+
+
+def test_each_line_of_release_0_5_0_gets_its_kind() -> None:
+    kinds = {
+        "stop, disable and drop heater": Kind.DROP,
+        "install the units for heater": Kind.INSTALL,
+        "update the units for heater": Kind.UPDATE,
+        "stop heater, which runs without the lock": Kind.STOP_COPY,
+        "write /etc/raftpi/one-board.toml": Kind.WRITE_ENTRIES,
+        "delete /etc/raftpi/one-board.toml": Kind.DELETE_ENTRIES,
+        "enable and start raftpi-holder@heater.service": Kind.START,
+        "restart raftpi-holder@heater.service with this release": Kind.RESTART_HOLDER,
+        "anything else": "unknown",
+    }
+    changes = plugin.entry_changes({"stdout": "\n".join(kinds)})
+    assert {change["text"]: change["kind"] for change in changes} == kinds
+
+
+@pytest.mark.parametrize("result", [{"skipped": True}, {"stdout": ""}, {"stdout": '{"error": 1}'}])
+def test_a_skipped_or_failed_command_has_no_changes(result: dict[str, object]) -> None:
+    assert plugin.entry_changes(result) == []
+
+
+def test_each_warning_is_given_once() -> None:
+    hostvars = {
+        "pi1": {
+            "raftpi_entry_preview": {"stdout": printed(warnings=("mended",))},
+            "raftpi_entry_result": {"stdout": printed(warnings=("all", "some"))},
+        },
+        "pi2": {
+            "raftpi_entry_preview": {"stdout": printed(warnings=("all",))},
+            "raftpi_entry_result": {"skipped": True},
+        },
+    }
+    warnings = plugin.entry_warnings(["pi1", "pi2"], hostvars)
+    assert warnings == ["WARNING: all", "WARNING on pi1: some"]
+
+
+def run_role(
+    ansible: Run, directory: Path, preview: str, result: str, *options: str, **given: object
+) -> tuple[str, list[str]]:
+    """Run own_services.yml for two boards. Return what it prints, and the calls on a board."""
+    (directory / "raftpi").write_text(COMMAND)
+    (directory / "preview").write_text(preview)
+    (directory / "result").write_text(result)
+    (directory / "systemctl").write_text("#!/bin/sh\n")
+    (directory / "systemctl").chmod(0o755)
+    members = [{"host": name, "name": name} for name in ("pi1", "pi2")]
+    variables = {
+        "raftpi_one_board_command": f"sh {directory}/raftpi {{{{ inventory_hostname }}}}",
+        "raftpi_entries_copy": f"{directory}/entries",
+        "ansible_async_dir": f"{directory}/async",
+        "raftpi_one_board": {"heater": {}},
+        "raftpi_members": members,
+        "raftpi_unlisted_members": [],
+        "raftpi_release": "this",
+        "raftpi_survey": {"current": "this", "has_entries": True},
+        "raftpi_release_features": {"features": FEATURES},
+    }
+    role = {"name": str(ROLE), "tasks_from": "own_services"}
+    play = {
+        "hosts": "all",
+        "connection": "local",
+        "gather_facts": False,
+        "environment": {"PATH": f"{directory}:{os.environ['PATH']}"},
+        "tasks": [{"ansible.builtin.include_role": role}],
+    }
+    (directory / "play.yml").write_text(json.dumps([play]))
+    words = ["-i", "pi1,pi2", "-e", json.dumps(variables | given), *options]
+    done = ansible("ansible-playbook", *words, directory / "play.yml")
+    calls = (directory / "pi2.calls").read_text().replace(f" {directory}/entries", "")
+    return " ".join((done.stdout + done.stderr).split()), calls.splitlines()
+
+
+def test_an_unchanged_run_warns_once_and_verifies_on_all_boards_at_once(
+    ansible: Run, tmp_path: Path
+) -> None:
+    own = tmp_path / "own.yml"
+    own.write_text("- ansible.builtin.debug: {msg: own}")
+    result = printed(warnings=("the sensor stops",))
+    given = {"raftpi_own_tasks": str(own), "raftpi_own_tasks_path": str(own)}
+    output, calls = run_role(ansible, tmp_path, printed(), result, "--forks=1", **given)
+    assert output.count("changed=0 unreachable=0 failed=0") == 2, output
+    assert output.count("WARNING: the sensor stops") == 1
+    assert calls == [
+        "apply --json --dry-run",
+        "apply --json --until standbys",
+        "apply --json",
+        "verify",
+    ]
+
+
+def test_release_0_5_0_gets_no_option_or_command_that_it_lacks(
+    ansible: Run, tmp_path: Path
+) -> None:
+    restart = "restart raftpi-holder@heater.service with this release"
+    features = {"features": ["one-board"]}
+    output, calls = run_role(ansible, tmp_path, restart, restart, raftpi_release_features=features)
+    assert output.count("unreachable=0 failed=0") == 2, output
+    assert calls == ["apply --dry-run", "apply --until guards", "apply --until standbys", "apply"]
+
+
+def test_a_drop_is_refused_while_a_board_is_missing(ansible: Run, tmp_path: Path) -> None:
+    output, calls = run_role(
+        ansible, tmp_path, printed(Kind.DROP), "", "--limit=pi2", raftpi_drop_entries=True
+    )
+    assert "This run lacks pi1" in output
+    assert calls == ["apply --drop --json --dry-run"]
+
+
+def test_check_mode_only_compares_and_warns(ansible: Run, tmp_path: Path) -> None:
+    preview = printed(Kind.INSTALL, warnings=("the sensor stops",))
+    output, calls = run_role(ansible, tmp_path, preview, "", "--check")
+    assert output.count("unreachable=0 failed=0") == 2, output
+    assert "WARNING: the sensor stops" in output
+    assert calls == ["apply --drop --json --dry-run"]
