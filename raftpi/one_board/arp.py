@@ -66,7 +66,7 @@ class Arp:
         """Read the replies, and send what is due. A packet that cannot be sent counts as lost."""
         with suppress(OSError):  # the link has just gone, or its queue is full
             if self._socket is None:
-                self._socket = _open_socket(self._address)
+                self._socket = open_socket(self._address)
             self._read_replies(self._socket, interface, now_s)
             # The probe is first, because some devices give up their address at an announcement.
             if now_s >= self._probe_at_s:
@@ -140,7 +140,7 @@ def _is_own(mac: bytes) -> bool:
     return any(netdevice.mac(name) == mac for name in netdevice.names())
 
 
-def _open_socket(address: IPv4Address) -> socket.socket:
+def open_socket(address: IPv4Address) -> socket.socket:
     """Return a socket for which the kernel drops all but the ARP replies for `address`."""
     drop = INSTRUCTION.pack(ACCEPT_BYTES, 0, 0, 0)
     instructions = [
