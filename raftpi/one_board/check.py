@@ -1,66 +1,58 @@
-"""Run the check of an entry again and again, in a thread."""
+"""When the owner's check runs, and when it counts as failed. This has no clock and no I/O."""
 
-import subprocess
-import threading
-import time
-from contextlib import suppress
+from collections.abc import Callable
 
-from raftpi.errors import RaftpiError
-from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import properties
-from raftpi.system.shell_command import failure_of
+from raftpi.client.core.caller import FOREVER_US
+from raftpi.one_board.interfaces import CheckCommand, CheckRun
 
-PAUSE_S, PAUSE_AFTER_FAILURE_S, LIMIT_S = 5.0, 2.0, 10.0
+PERIOD_US = 5_000_000
+REPEAT_US = 2_000_000
 FAILURE_LIMIT_COUNT = 3
-NOBODY = 65534
-ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "LANG": "C.UTF-8"}
 
 
 class Check:
-    """`failure` says why this board cannot serve, or is "". An address alone must pass first."""
+    """The runs of a check. `failure` says why the service counts as failed.
 
-    def __init__(self, entry: Entry) -> None:
-        self.failure = "the check has not passed yet" if entry.check and not entry.unit else ""
-        self._entry, self._began_s = entry, _now_s()
-        self._closed = threading.Event()
-        if entry.check:
-            threading.Thread(target=self._repeat, daemon=True).start()
+    `has_passed`: a run has succeeded since the beginning, or since `begin_anew`.
+    """
 
-    def close(self) -> None:
-        """Start no further check."""
-        self._closed.set()
+    def __init__(self, command: CheckCommand, due_us: int, is_starting: Callable[[], bool]) -> None:
+        """Let the first run begin at `due_us`. While `is_starting()`, the check may fail."""
+        self.failure: str | None = None
+        self.has_passed = False
+        self._command = command
+        self._is_starting = is_starting
+        self._due_us = due_us
+        self._run: CheckRun | None = None
+        self._failure_count = 0
 
-    def _repeat(self) -> None:
-        count, pause_s = 0, PAUSE_S if self._entry.unit else 0.0
-        while not self._closed.wait(pause_s):
-            failure = failure_of(
-                self._entry.check,
-                LIMIT_S,
-                user=NOBODY,
-                group=NOBODY,
-                extra_groups=[],
-                env=ENVIRONMENT,
-                cwd="/",
-                stdout=subprocess.DEVNULL,
-                # A standby may fail for months, and the journal may be on the SD card.
-                stderr=subprocess.DEVNULL if count else None,
-            )
-            count = count + 1 if failure else 0
-            if not failure:
-                self.failure = ""
-            elif count >= FAILURE_LIMIT_COUNT and not self._is_starting():
-                self.failure = f"the check {failure}"
-            pause_s = PAUSE_AFTER_FAILURE_S if 0 < count < FAILURE_LIMIT_COUNT else PAUSE_S
+    def begin_anew(self) -> None:
+        """Forget all results, and run at the next step."""
+        self.failure = None
+        self.has_passed = False
+        self._due_us = 0
+        self._run = None
+        self._failure_count = 0
 
-    def _is_starting(self) -> bool:
-        """Return whether the unit was started, restarted or reloaded within its time to start."""
-        if self._entry.unit:
-            with suppress(RaftpiError, OSError, ValueError):
-                (changed_us,) = properties(self._entry.unit, "StateChangeTimestampMonotonic")
-                # A start that waits for other units has not changed the state yet.
-                return _now_s() - max(int(changed_us) / 1e6, self._began_s) < self._entry.start_s
-        return False
+    def step(self, now_us: int) -> int:
+        """Take a result or begin a run, and return when to call this again."""
+        if self._run is not None and self._run.is_done:
+            self._take(self._run.failure, now_us)
+            self._run = None
+        if self._run is None and now_us >= self._due_us:
+            # A standby may fail for months, and the journal may be on the SD card.
+            self._run = self._command.begin(shows_errors=self._failure_count == 0)
+        return self._due_us if self._run is None else FOREVER_US
 
-
-def _now_s() -> float:
-    return time.monotonic()  # noqa: TID251  # the clock of systemd
+    def _take(self, failure: str | None, now_us: int) -> None:
+        self._due_us = now_us + PERIOD_US
+        if failure is None:
+            self.failure = None
+            self.has_passed = True
+            self._failure_count = 0
+            return
+        self._failure_count += 1
+        if self._failure_count < FAILURE_LIMIT_COUNT:
+            self._due_us = now_us + REPEAT_US
+        elif not self._is_starting():
+            self.failure = f"the check {failure}"

@@ -1,264 +1,352 @@
-"""Wait for the lock of an entry, and have its unit and its address while the lock lasts."""
+"""When a board asks for the lock of a service, and when it leaves the service to the others.
 
-import os
-import queue
-import signal
-import subprocess
-import threading
+This has no clock and no I/O. Nothing here can cause a second copy as long as it ends a granted
+request only after its `Activation` has ended.
+"""
+
 from collections.abc import Callable
-from contextlib import AbstractContextManager, ExitStack, closing, suppress
-from functools import partial
+from contextlib import suppress
+from enum import Enum, auto
 
-from raftpi.client import Client, Lock
-from raftpi.errors import RaftpiError, Timeout, Unavailable
-from raftpi.one_board import PREFIX
-from raftpi.one_board.address import LATE_S, Address
-from raftpi.one_board.check import Check
+from raftpi.client.core.caller import FOREVER_US
+from raftpi.errors import RaftpiError
+from raftpi.one_board import timing
+from raftpi.one_board.activation import (
+    TOLD_TO_STOP,
+    Activation,
+    Cause,
+    NoLock,
+    Outcome,
+    Phase,
+)
+from raftpi.one_board.check import PERIOD_US, Check
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.kill_timer import KillTimer
-from raftpi.one_board.units import Units, is_stopped, properties, systemctl, unit_obstacle
-from raftpi.system import clock
-from raftpi.system.systemd import SystemdNotifier, send_datagram, watchdog_us
+from raftpi.one_board.failures import (
+    OWN_FAILURES,
+    STEADY_US,
+    Failure,
+    Failures,
+    Finding,
+    FindingKind,
+)
+from raftpi.one_board.interfaces import Board
+from raftpi.one_board.lock_request import LockRequest, RequestState
+from raftpi.one_board.record import Record
+from raftpi.one_board.timing import in_us
 
-# For systemd to notice our end, and to kill the unit when its time to stop is over.
-SYSTEMD_S = 2.0
-# The cluster raises it for a timing with longer elections.
-ADDRESS_TTL_S = 5.0
-# The holder looks at its lock this often in the time to live, and at least every LONGEST_STEP_S.
-STEPS_PER_TTL, LONGEST_STEP_S = 40, 1.0
-STOP_POLL_S, KILLED_WITHIN_S = 0.1, 10.0
-# Wi-Fi may lose its link for a moment.
-LINK_WAIT_US = 5_000_000
-# Each try writes to all SD cards. A unit that has run for the longest pause starts anew.
-FIRST_PAUSE_S, LONGEST_PAUSE_S = 5.0, 900.0
+# Releases read this status of each other's holders.
 HOLDS = "runs here"
+LINK_POLL_US = 1_000_000
+# For what needs systemctl, or is not urgent.
+SLOW_POLL_US = 5_000_000
+# A standby keeps its place in the queue for this long without a link.
+STANDBY_LINK_US = 20_000_000
+REFUSED_US = 15_000_000
+# At its end, the process waits this long for the cluster to confirm the release.
+LEAVING_US = 5_000_000
 
 
-def reserve_s(entry: Entry) -> float:
-    """Return how long the unit and the address may outlast this process."""
-    return entry.stop_s + SYSTEMD_S if entry.unit else LATE_S
+class State(Enum):
+    """A holder usually goes from CLEANING through CHECKING and STANDBY to HOLDING."""
 
-
-def ttl_s(entry: Entry) -> float:
-    """Return a time to live with which a renewal can be repeated twice before the reserve."""
-    return 2.5 * reserve_s(entry) + 8 if entry.unit else ADDRESS_TTL_S
-
-
-class Interrupted(RaftpiError):
-    """The unit or the address had to end, by no fault of its own."""
+    CLEANING = auto()  # it stops what an earlier process has left
+    CHECKING = auto()  # it stays here while this board cannot run the service
+    STANDBY = auto()  # it has asked for the lock
+    HOLDING = auto()  # it has an `Activation`
+    PAUSING = auto()  # after a failure of the service, or a refusal of the cluster
+    LEAVING = auto()
+    ENDED = auto()
 
 
 class Holder:
-    """The process of one entry on one board. Its methods raise RaftpiError and OSError."""
+    """The decisions for one service on one board. `status` is its state for people."""
 
-    def __init__(self, entry: Entry, board: str, log: Callable[[str], None]) -> None:
-        self._entry, self._board, self._log = entry, board, log
-        self._units = Units(entry.name)
-        self._address = Address(entry.address) if entry.address else None
+    def __init__(
+        self,
+        entry: Entry,
+        board_name: str,
+        board: Board,
+        request_lock: Callable[[], LockRequest],
+        log: Callable[[str], None],
+    ) -> None:
+        """`request_lock` returns a request that is under way. `log` gets lines for the journal."""
+        now_us = board.now_us()
+        self.state = State.CLEANING
+        self.status = "starts"
+        self._entry = entry
+        self._board_name = board_name
+        self._board = board
+        self._request_lock = request_lock
+        self._log = log
+        self._request: LockRequest | None = None
+        self._failures = Failures(entry.name, board_name)
+        self._is_told_to_stop = False
+        self._queued_since_us: int | None = None
+        self._other_device: str | None = None
+        self._since_us = now_us  # of this state, or of the last start of the service
+        self._due_us = now_us  # the end of PAUSING or LEAVING
+        self._link_seen_us = now_us
+        self._retried_us = 0
+        self._failed_us = -1
+        self._check: Check | None = None
         # What serves an address alone runs on the standbys too, so they are checked as well.
-        self._check = None if entry.unit else Check(entry)
-        self._timer = KillTimer()
-        path = os.environ.pop("NOTIFY_SOCKET", "")  # systemctl would send its exit code there
-        notify = partial(send_datagram, path) if path else None
-        self._notifier = SystemdNotifier(
-            notify, watchdog_us(os.environ, process_id=os.getpid()), log
-        )
-        self._notifier.ready(clock.now_us())
-        # Unlike an Event, a signal handler may use it.
-        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self._is_stopping = False
-        self._link_until_us = 0
-        self._told = ""
+        if board.unit is None and board.check is not None:
+            self._check = Check(board.check, now_us, lambda: False)
+        self._activation = Activation(entry, board, NoLock())
+        self._activation.stop(TOLD_TO_STOP)
 
-    def new_lock(self, client: Client) -> Lock:
-        """Return the lock of the entry."""
-        return client.lock(PREFIX + self._entry.name, ttl_s(self._entry), value=self._board)
+    # --- events -----------------------------------------------------------------------------
 
-    def serve(self, connect: Callable[[], AbstractContextManager[Client]]) -> None:
-        """Take turns with the other boards, until SIGTERM or SIGINT."""
-        self._catch_signals()
-        self._end()
-        pause_s = FIRST_PAUSE_S
-        while not self._is_stopping:
-            if obstacle := self._obstacle() or unit_obstacle(self._entry.unit):
-                self._tell(f"cannot run here: {obstacle}")
-                self._pause(FIRST_PAUSE_S if self._entry.unit else LONGEST_STEP_S)
-                continue
-            # Closing the client is what ends a wait for the lock.
-            with connect() as client:
-                lock = self.new_lock(client)
-                asked_us = clock.now_us()
-                failure = self._acquire(client, lock)
-                began_us = asked_us if failure else clock.now_us()
-                while not failure and self._wait_for_renewal(lock):
-                    try:
-                        failure = self._hold(lock) or "its unit has stopped"
-                    except Interrupted as reason:
-                        self._tell(f"has ended here: {reason}")
-                lock.release()
-            if clock.now_us() - began_us > LONGEST_PAUSE_S * 1e6:
-                pause_s = FIRST_PAUSE_S
-            if failure:
-                self._tell(f"is left to the other boards for {pause_s:g} s: {failure}")
-                self._pause(pause_s)
-                pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
+    def step(self) -> int:
+        """Do what is due, and return when to call this again. Raises what `Activation` does."""
+        check_us = FOREVER_US if self._check is None else self._check.step(self._board.now_us())
+        steps = {
+            State.CLEANING: self._clean,
+            State.CHECKING: self._check_board,
+            State.STANDBY: self._stand_by,
+            State.HOLDING: self._hold,
+            State.PAUSING: self._pause,
+            State.LEAVING: self._leave,
+            State.ENDED: self._board.now_us,
+        }
+        return min(check_us, steps[self.state]())
 
-    def run_job(self, lock: Lock) -> int:
-        """Run the unit to its end, and return 0. Raises RaftpiError unless it succeeds."""
-        self._catch_signals()
-        self._wait_for_renewal(lock)
-        if failure := self._hold(lock):
-            raise RaftpiError(f"{self._entry.name}: {failure}")
-        return 0
+    def stop(self) -> None:
+        """Let the next steps stop the service, release the lock, and reach ENDED."""
+        self._is_told_to_stop = True
 
-    def _obstacle(self) -> str:
-        """Return why this board cannot serve now, or "". This starts no program."""
-        if self._address and self._address.find_interface():
-            self._link_until_us = clock.now_us() + LINK_WAIT_US
-        elif self._address and clock.now_us() > self._link_until_us:
-            return f"no interface has a link to the subnet of {self._entry.address}"
-        return self._check.failure if self._check else ""
+    def retry(self) -> None:
+        """End a pause and judge the service anew, because the owner may have changed it."""
+        self._retried_us = self._board.now_us()
+        if self.state is State.PAUSING:
+            self._due_us = self._retried_us
+        self._failures.has_worked()
+        if self._check is not None:
+            self._check.begin_anew()
+        if self.state is State.HOLDING:
+            self._since_us = self._last_start_us()
 
-    def _acquire(self, client: Client, lock: Lock) -> str:
-        """Wait for the lock as long as this board could serve. Return a failure, or ""."""
-        results: list[str] = []
-        given_up = threading.Event()
+    # --- the states -------------------------------------------------------------------------
 
-        def acquire() -> None:
-            while not results and not given_up.is_set():
-                try:
-                    check_membership(client, self._board)
-                    self._tell("waits for its turn")
-                    lock.acquire()
-                    results.append("")
-                except (Timeout, Unavailable) as error:
-                    if not given_up.is_set():
-                        self._tell(f"waits for the cluster: {error}")
-                    given_up.wait(LONGEST_STEP_S)
-                except RaftpiError as error:
-                    results.append(str(error))
-            self._wakeups.put(None)
+    def _clean(self) -> int:
+        if self._activation.phase is Phase.ENDED:
+            return self._enter(State.CHECKING)
+        return self._activation.step()
 
-        threading.Thread(target=acquire, daemon=True).start()
-        while not (results or self._is_stopping or self._obstacle()):
-            self._sleep(LONGEST_STEP_S)
-        given_up.set()
-        return results[0] if results else self._obstacle()
+    def _check_board(self) -> int:
+        if self._is_told_to_stop:
+            return self._begin_leaving()
+        now_us = self._board.now_us()
+        if not self._has_link():
+            self._tell(f"cannot run here: {self._no_link()}")
+            return now_us + LINK_POLL_US
+        if self._check is not None and (self._check.failure or not self._check.has_passed):
+            self._tell(f"cannot run here: {self._check.failure or 'the check has not passed yet'}")
+            return FOREVER_US
+        obstacle = None if self._board.unit is None else self._board.unit.obstacle()
+        if obstacle is not None:
+            self._tell(f"cannot run here: {obstacle}")
+            return now_us + SLOW_POLL_US
+        self._request = self._request_lock()
+        return self._enter(State.STANDBY)
 
-    def _wait_for_renewal(self, lock: Lock) -> bool:
-        """Return True when the lock lasts long enough to begin, or False if it never will."""
-        while lock.is_held and not self._is_stopping:
-            if lock.left_s > reserve_s(self._entry) + lock.ttl_s / 5:
-                return True
-            self._sleep(STOP_POLL_S)
+    def _stand_by(self) -> int:
+        assert self._request is not None
+        state = self._request.state
+        if self._is_told_to_stop:
+            return self._begin_leaving()
+        if self._request.refusal is not None:
+            return self._begin_pause(REFUSED_US, self._request.refusal)
+        patience_us = 0 if state is RequestState.GRANTED else STANDBY_LINK_US
+        if self._lacks_link(patience_us) or (self._check is not None and self._check.failure):
+            self._end_request()
+            return self._enter(State.CHECKING)
+        if state is RequestState.GRANTED:
+            return self._begin_holding()
+        if state is RequestState.QUEUED:
+            self._tell("waits for its turn")
+        elif state is RequestState.NO_ANSWER:
+            self._tell(f"waits for the cluster: {self._request.silence}")
+        return FOREVER_US if self._board.address is None else self._board.now_us() + SLOW_POLL_US
+
+    def _hold(self) -> int:
+        activation = self._activation
+        if activation.phase is Phase.ENDED:
+            return self._end_holding(activation.outcome)
+        if self._is_told_to_stop:
+            activation.stop(TOLD_TO_STOP)
+        before = activation.phase
+        wake_us = activation.step()
+        if activation.phase is Phase.RUNNING:
+            if before is Phase.WAITING_FOR_RENEWAL:
+                self._note_start()
+            self._note_other_device()
+            if outcome := self._reason_to_give_way():
+                activation.stop(outcome)
+                return self._board.now_us()
+        return wake_us
+
+    def _pause(self) -> int:
+        if self._is_told_to_stop or self._board.now_us() >= self._due_us:
+            return self._enter(State.CHECKING)
+        return self._due_us
+
+    def _leave(self) -> int:
+        is_finished = self._request is None or self._request.state is RequestState.FINISHED
+        if is_finished or self._board.now_us() >= self._due_us:
+            return self._enter(State.ENDED)
+        return self._due_us
+
+    # --- transitions ------------------------------------------------------------------------
+
+    def _enter(self, state: State) -> int:
+        """Change the state. Return the time, because the new state has its first step at once."""
+        self.state = state
+        self._since_us = self._board.now_us()
+        return self._since_us
+
+    def _begin_holding(self) -> int:
+        assert self._request is not None
+        self._activation = Activation(self._entry, self._board, self._request)
+        return self._enter(State.HOLDING)
+
+    def _end_holding(self, outcome: Outcome) -> int:
+        self._other_device = None
+        if self._board.unit is not None:
+            self._check = None
+        if outcome.cause in OWN_FAILURES:
+            self._failed_us = self._board.now_us()
+            self._failures.add(Failure(outcome, self._failed_us, self._activation.ran_us))
+            return self._begin_pause(self._failures.pause_us, outcome.reason)
+        self._tell(f"has ended here: {outcome.reason}")
+        if outcome.cause is Cause.NOT_RENEWED:
+            return self._begin_holding()  # if a renewal still comes, nothing has to be written
+        self._end_request()
+        return self._enter(State.CHECKING)
+
+    def _begin_pause(self, pause_us: int, reason: str) -> int:
+        self._end_request()
+        self._tell(f"is left to the other boards for {pause_us / 1e6:g} s: {reason}")
+        self._due_us = self._board.now_us() + pause_us
+        return self._enter(State.PAUSING)
+
+    def _begin_leaving(self) -> int:
+        self._end_request()
+        self._due_us = self._board.now_us() + LEAVING_US
+        return self._enter(State.LEAVING)
+
+    def _end_request(self) -> None:
+        if self._request is not None:
+            self._request.end()
+
+    # --- while the service runs -------------------------------------------------------------
+
+    def _note_start(self) -> None:
+        self._tell(HOLDS)
+        self._since_us = self._board.now_us()
+        self._queued_since_us = None
+        if self._board.unit is not None and self._board.check is not None:
+            self._check = Check(self._board.check, self._since_us + PERIOD_US, self._is_starting)
+
+    def _note_other_device(self) -> None:
+        device = None if self._board.address is None else self._board.address.other_device
+        if device is not None and device != self._other_device:
+            self._log(f"has a conflict: another device ({device}) has {self._entry.address} too")
+        self._other_device = device
+
+    def _reason_to_give_way(self) -> Outcome | None:
+        assert self._request is not None
+        # Up to then, a missing link is a gap like any other, which the lock may outlast.
+        if self._lacks_link(in_us(timing.usable_s(self._entry, self._request.ttl_s))):
+            return Outcome(Cause.NO_LINK, self._no_link())
+        if self._has_waited_too_long():
+            reason = f"its start has waited {self._entry.start_s:g} s for another unit"
+            return Outcome(Cause.START_QUEUED, f"{reason}; see `systemctl list-jobs`")
+        if self._check is not None and self._check.failure is not None:
+            if self._check.has_passed or self._board.unit is None:
+                return Outcome(Cause.CHECK_FAILED, self._check.failure)
+            return Outcome(Cause.CHECK_NEVER_PASSED, self._check.failure)
+        if self._board.now_us() >= self._steady_us():
+            self._failures.has_worked()
+        return None
+
+    def _has_waited_too_long(self) -> bool:
+        """Return whether a start or a restart of the unit has been queued for `start_s`."""
+        try:
+            is_queued = self._board.unit is not None and self._board.unit.is_queued()
+        except (RaftpiError, OSError):
+            return False  # systemd is asked again at the next step
+        if not is_queued:
+            self._queued_since_us = None
+            return False
+        if self._queued_since_us is None:
+            self._queued_since_us = self._board.now_us()
+        return self._board.now_us() - self._queued_since_us >= in_us(self._entry.start_s)
+
+    def _is_starting(self) -> bool:
+        return self._board.now_us() - self._last_start_us() < in_us(self._entry.start_s)
+
+    def _last_start_us(self) -> int:
+        """Return when the service was last started, restarted or reloaded."""
+        if self._board.unit is not None:
+            with suppress(RaftpiError, OSError):
+                # A start that waits for other units has not changed the unit yet.
+                return max(self._since_us, self._board.unit.changed_us())
+        return self._since_us
+
+    # --- the link ---------------------------------------------------------------------------
+
+    def _has_link(self) -> bool:
+        if self._board.address is None or self._board.address.has_link():
+            self._link_seen_us = self._board.now_us()
+            return True
         return False
 
-    def _hold(self, lock: Lock) -> str:
-        """Have the unit and the address. Return the failure, or "" if the unit has ended well.
+    def _lacks_link(self, patience_us: int) -> bool:
+        return not self._has_link() and self._board.now_us() - self._link_seen_us >= patience_us
 
-        Both are gone afterwards. Raises Interrupted.
-        """
-        unit, waiter = self._entry.unit, None
-        step_s = min(lock.ttl_s / STEPS_PER_TTL, LONGEST_STEP_S)
-        with ExitStack() as stack:
-            stack.callback(self._end)
-            self._extend(lock, step_s)
-            self._tell(HOLDS)
-            if unit:
-                systemctl("reset-failed", unit, may_fail=True)
-                self._units.flag.with_suffix(".next").touch()
-                systemctl("start", self._units.fence)
-                # It goes on waiting during a restart.
-                waiter = stack.enter_context(
-                    subprocess.Popen(["systemctl", "start", "--wait", unit])
-                )
-                stack.callback(waiter.kill)
-                self._check = stack.enter_context(closing(Check(self._entry)))
-                stack.callback(setattr, self, "_check", None)
-            while not (failure := self._obstacle()):
-                code = waiter.poll() if waiter else None
-                # If systemd stops us with the unit, the signal arrives during this sleep.
-                self._sleep(step_s)
-                self._extend(lock, step_s)
-                if code is not None:
-                    return self._unit_failure(code)
-            return failure
+    def _no_link(self) -> str:
+        return f"no interface has a link to the subnet of {self._entry.address}"
 
-    def _unit_failure(self, code: int) -> str:
-        if code:
-            return f"its unit has failed; see `journalctl -u {self._entry.name}`"
-        condition, end = properties(self._entry.unit, "ConditionResult", "ExecMainCode")
-        if condition != "yes":
-            return "a condition in its unit is not met"
-        if end == str(os.CLD_KILLED):  # systemd takes SIGTERM for a success
-            return "a signal has ended its unit"
-        return "" if self._units.flag.exists() else "its fence was stopped"
+    # --- for the owner ----------------------------------------------------------------------
 
-    def _extend(self, lock: Lock, step_s: float) -> None:
-        """Let this process and the address live as long as the lock allows. Raises Interrupted."""
-        # The time is read first: a pause between the two must not make the deadline later.
-        now_us, left_s = clock.now_us(), lock.left_s
-        usable_s = left_s - reserve_s(self._entry)
-        if self._is_stopping:
-            raise Interrupted("it was told to stop")
-        if usable_s < 2 * step_s:
-            raise Interrupted("its lock was not renewed in time")
-        self._timer.set(now_us + int(usable_s * 1e6))
-        if self._address:
-            self._address.keep(left_s)
+    def record(self) -> Record:
+        """Return what other processes of this board need to know."""
+        return Record(self._retried_us, self._settled_us(), tuple(self._findings()))
 
-    def _end(self) -> None:
-        """Return when the unit and the address are gone, or exit without releasing the lock."""
-        try:
-            if self._entry.unit:
-                self._stop_unit()
-            if self._address:
-                self._address.remove()
-            self._timer.set(0)
-        except BaseException as error:  # noqa: BLE001  # the callers would release the lock
-            try:
-                self._log(f"{self._entry.name} could not be ended: {error}")
-            finally:
-                os._exit(1)
+    def _settled_us(self) -> int:
+        """Return from when on this board knows whether the service works, or FOREVER_US."""
+        if self._failed_us >= self._retried_us and self._failures.finding() is not None:
+            return self._failed_us
+        return self._steady_us()
 
-    def _stop_unit(self) -> None:
-        fence, unit = self._units.fence, self._entry.unit
-        systemctl("stop", "--no-block", fence, unit, may_fail=True)
-        if properties(fence, "ActiveState") != ["active"]:  # systemd goes on without us
-            self._timer.set(0)
-        until_us = clock.now_us() + (reserve_s(self._entry) + KILLED_WITHIN_S) * 1e6
-        while not (is_stopped(fence) and is_stopped(unit)):
-            if clock.now_us() > until_us:
-                raise RaftpiError(f"a process of {unit} is left")
-            self._sleep(STOP_POLL_S)
+    def _steady_us(self) -> int:
+        """Return from when on the present state counts as lasting, or FOREVER_US."""
+        if self._check is not None and not (self._check.has_passed or self._check.failure):
+            return FOREVER_US
+        is_running = self._activation.phase is Phase.RUNNING and self._queued_since_us is None
+        if self.state is State.PAUSING or (self.state is State.HOLDING and not is_running):
+            return FOREVER_US
+        return self._since_us + STEADY_US
 
-    def _catch_signals(self) -> None:
-        def stop(*_: object) -> None:
-            self._is_stopping = True
-            self._wakeups.put(None)
+    def _findings(self) -> list[Finding]:
+        name = self._entry.name
+        findings = []
+        if finding := self._failures.finding():
+            findings.append(finding)
+        if self._board.unit is None and self._check is not None and self._check.failure:
+            how = "fails" if self._check.has_passed else "has never passed"
+            text = f"the check of {name} {how} on {self._board_name} ({self._check.failure})"
+            findings.append(Finding(FindingKind.CHECK, text, FOREVER_US))
+        if self._other_device is not None:
+            text = (
+                f"another device ({self._other_device}) has {self._entry.address}, "
+                f"the address of {name}"
+            )
+            findings.append(Finding(FindingKind.ADDRESS_CONFLICT, text, FOREVER_US))
+        return findings
 
-        for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, stop)
-
-    def _sleep(self, longest_s: float) -> None:
-        self._notifier.ping_if_due(clock.now_us())
-        with suppress(queue.Empty):
-            self._wakeups.get(timeout=longest_s)
-
-    def _pause(self, pause_s: float) -> None:
-        until_us = clock.now_us() + pause_s * 1e6
-        while clock.now_us() < until_us and not self._is_stopping:
-            self._sleep(LONGEST_STEP_S)
-
-    def _tell(self, text: str) -> None:
-        if text != self._told:
-            self._told = text
-            self._notifier.set_status(text)
-            self._log(f"{self._entry.name} {text}")
-
-
-def check_membership(client: Client, board: str) -> None:
-    """Raise RaftpiError on a board that was removed, and so may have missed changes of entries."""
-    client.locks(PREFIX)  # finds the leader; the board's own node may not know of the removal
-    if board not in (member.name for member in client.members()):
-        raise RaftpiError(f"{board} is no member of the cluster")
+    def _tell(self, status: str) -> None:
+        if status != self.status:
+            self.status = status
+            self._log(status)

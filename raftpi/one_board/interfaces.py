@@ -1,162 +1,101 @@
-"""Read this board's routes and network interfaces, and add or remove an IPv4 address.
+"""What the decisions of a holder need of its board. The tests have the same on virtual time.
 
-A holder does so about once a second, so this calls the kernel and starts no `ip`.
-Sources: netdevice(7), rtnetlink(7).
+Times are microseconds of `Board.now_us`, unless their names end in `_s`.
 """
 
-import errno
-import fcntl
-import os
-import socket
-import struct
-import sys
-from functools import lru_cache
-from ipaddress import IPv4Address, IPv4Network
-from pathlib import Path
-from typing import NamedTuple
-
-ROUTES = Path("/proc/net/route")
-
-RTM_NEWADDR = 20
-RTM_DELADDR = 21
-NLM_F_REQUEST = 0x1
-NLM_F_ACK = 0x4
-NLM_F_REPLACE = 0x100
-NLM_F_CREATE = 0x400
-IFA_ADDRESS = 1
-IFA_LOCAL = 2
-IFA_CACHEINFO = 6
-SIOCGIFFLAGS = 0x8913
-SIOCGIFADDR = 0x8915
-SIOCGIFHWADDR = 0x8927
-SIOCGIFINDEX = 0x8933
-IFF_RUNNING = 0x40
-
-NLMSGHDR = struct.Struct("IHHII")  # length, type, flags, sequence number, port
-NLMSGERR = struct.Struct("i")  # 0, or a negative errno
-IFADDRMSG = struct.Struct("BBBBI")  # family, length of the prefix, flags, scope, interface
-RTATTR = struct.Struct("HH")  # length, type
-CACHEINFO = struct.Struct("IIII")  # preferred and valid lifetime, two time stamps
-LONGEST_ANSWER_BYTES = 4096
-# struct ifreq has the name of the interface, and then the answer.
-IFREQ = struct.Struct("40s")
-IFREQ_FLAGS = slice(16, 18)
-IFREQ_INDEX = slice(16, 20)
-IFREQ_MAC = slice(18, 24)
-IFREQ_ADDRESS = slice(20, 24)
-
-ADDRESS_BYTES = 4
-# With /32 an address has no route, so the board's own connections do not start from it.
-PREFIX_BITS = 32
-# Without a preferred lifetime an address is deprecated, and avahi does not publish it.
-PREFERRED_LIFETIME_S = 0
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
 
 
-class Route(NamedTuple):
-    """A route of the main table. It has no gateway if the subnet is on the interface's link."""
+class HeldLock(Protocol):
+    """A lock that was granted."""
 
-    interface: str
-    subnet: IPv4Network
-    gateway: IPv4Address | None
-    metric: int
+    @property
+    def ttl_s(self) -> float:
+        """The time to live that the cluster has granted."""
 
-
-def routes() -> tuple[Route, ...]:
-    """Return the routes, in the order in which the kernel prefers them."""
-    with ROUTES.open("rb", buffering=0) as table:
-        return _parse_routes(table.readall())
+    @property
+    def left_s(self) -> float:
+        """How long the lock lasts without a further renewal. Once it is 0, it stays so."""
 
 
-def names() -> list[str]:
-    """Return the names of all interfaces."""
-    return [name for _, name in socket.if_nameindex()]
+class KillTimer(Protocol):
+    """Ends this process at a given time, also if it is paused. Its methods raise OSError."""
+
+    def set(self, at_us: int) -> None:
+        """Replace the time."""
+
+    def clear(self) -> None:
+        """Let the process live."""
 
 
-def has_link(interface: str) -> bool:
-    """Return whether the interface exists, is up, and has a carrier."""
-    answer = _ask(interface, SIOCGIFFLAGS)
-    if answer is None:
-        return False
-    return bool(int.from_bytes(answer[IFREQ_FLAGS], sys.byteorder) & IFF_RUNNING)
+class Unit(Protocol):
+    """The unit of an entry, and its fence. The methods raise RaftpiError and OSError."""
+
+    def obstacle(self) -> str | None:
+        """Return why this board could not run the unit safely."""
+
+    def start(self) -> None:
+        """Start the fence, and ask for the start of the unit."""
+
+    def is_queued(self) -> bool:
+        """Return whether its start waits for other units. This is cheap while it runs."""
+
+    def changed_us(self) -> int:
+        """Return when the unit was last started, restarted or reloaded."""
+
+    def has_ended(self) -> bool:
+        """Return whether the unit has ended since `start`. This is cheap."""
+
+    def failure(self) -> str | None:
+        """Return why a unit that has ended did not succeed."""
+
+    def stop(self) -> None:
+        """Begin to stop the fence and the unit, unless both are stopped."""
+
+    def is_fence_active(self) -> bool:
+        """Return False once systemd goes on with the stop without this process."""
+
+    def is_stopped(self) -> bool:
+        """Return whether fence and unit have stopped, and no process of them is left."""
 
 
-def mac(interface: str) -> bytes | None:
-    """Return the MAC address of the interface, or None if the interface is gone."""
-    answer = _ask(interface, SIOCGIFHWADDR)
-    return None if answer is None else answer[IFREQ_MAC]
+class Address(Protocol):
+    """The address of an entry. The methods raise OSError."""
+
+    @property
+    def other_device(self) -> str | None:
+        """The MAC address of another device that answers for the address."""
+
+    def has_link(self) -> bool:
+        """Return whether an interface has a link to its subnet."""
+
+    def keep(self, left_s: float) -> None:
+        """Have the address, so that it is gone within `left_s`."""
+
+    def remove(self) -> None:
+        """Remove the address."""
 
 
-def first_address(interface: str) -> IPv4Address | None:
-    """Return the first address of the interface, or None if it has none."""
-    answer = _ask(interface, SIOCGIFADDR)
-    return None if answer is None else IPv4Address(answer[IFREQ_ADDRESS])
+class CheckRun(Protocol):
+    """One run of the owner's check. Its end wakes the holder. Then `failure` says how it failed."""
+
+    is_done: bool
+    failure: str | None
 
 
-def add_address(interface: str, address: IPv4Address, lifetime_s: int) -> None:
-    """Add or renew an address, which the kernel removes after `lifetime_s`.
+class CheckCommand(Protocol):
+    """The owner's check."""
 
-    Does nothing if the interface is gone. Raises OSError.
-    """
-    lifetimes = _attribute(IFA_CACHEINFO, CACHEINFO.pack(PREFERRED_LIFETIME_S, lifetime_s, 0, 0))
-    _request(RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, interface, address, lifetimes)
+    def begin(self, *, shows_errors: bool) -> CheckRun:
+        """Begin a run, and do not wait."""
 
 
-def remove_address(interface: str, address: IPv4Address) -> None:
-    """Remove an address that `add_address` has added, if it is there. Raises OSError."""
-    try:
-        _request(RTM_DELADDR, 0, interface, address)
-    except OSError as error:
-        if error.errno != errno.EADDRNOTAVAIL:
-            raise
+class Board(NamedTuple):
+    """The parts of a board that an entry uses. Those that the entry does not have are None."""
 
-
-@lru_cache(maxsize=1)  # the table seldom changes, and to parse it takes longer than to read it
-def _parse_routes(table: bytes) -> tuple[Route, ...]:
-    found = []
-    for line in os.fsdecode(table).splitlines()[1:]:
-        interface, target, via, _, _, _, metric, mask, *_ = line.split()
-        subnet = IPv4Network((_parse_address(target), int(mask, 16).bit_count()))
-        gateway = _parse_address(via)
-        if gateway.is_unspecified:
-            found.append(Route(interface, subnet, None, int(metric)))
-        else:
-            found.append(Route(interface, subnet, gateway, int(metric)))
-    return tuple(sorted(found, key=lambda route: (-route.subnet.prefixlen, route.metric)))
-
-
-def _parse_address(digits: str) -> IPv4Address:
-    return IPv4Address(int(digits, 16).to_bytes(ADDRESS_BYTES, sys.byteorder))
-
-
-def _ask(interface: str, request: int) -> bytes | None:
-    """Return the struct ifreq with the kernel's answer, or None if it has none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as kernel:
-        try:
-            return fcntl.ioctl(kernel, request, IFREQ.pack(os.fsencode(interface)))
-        except OSError:
-            return None
-
-
-def _attribute(kind: int, value: bytes) -> bytes:
-    return RTATTR.pack(RTATTR.size + len(value), kind) + value
-
-
-def _request(
-    kind: int, flags: int, interface: str, address: IPv4Address, attributes: bytes = b""
-) -> None:
-    """Send a request about an address, unless the interface is gone. Raises OSError."""
-    answer = _ask(interface, SIOCGIFINDEX)
-    if answer is None:
-        return
-    index = int.from_bytes(answer[IFREQ_INDEX], sys.byteorder)
-    body = IFADDRMSG.pack(socket.AF_INET, PREFIX_BITS, 0, 0, index)
-    body += _attribute(IFA_LOCAL, address.packed)
-    body += _attribute(IFA_ADDRESS, address.packed)
-    body += attributes
-    head = NLMSGHDR.pack(NLMSGHDR.size + len(body), kind, NLM_F_REQUEST | NLM_F_ACK | flags, 0, 0)
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
-        kernel.send(head + body)
-        answer = kernel.recv(LONGEST_ANSWER_BYTES)
-    code = -NLMSGERR.unpack_from(answer, NLMSGHDR.size)[0]
-    if code not in (0, errno.ENODEV):
-        raise OSError(code, os.strerror(code), str(address))
+    now_us: Callable[[], int]
+    timer: KillTimer
+    unit: Unit | None
+    address: Address | None
+    check: CheckCommand | None

@@ -14,7 +14,7 @@ SIGEV_SIGNAL, SIGEVENT_BYTES, TIMER_ABSTIME = 0, 64, 1
 
 
 class KillTimer:
-    """Its methods raise OSError."""
+    """A timer of this process that sends it SIGKILL. Its methods raise OSError."""
 
     def __init__(self) -> None:
         self._library = ctypes.CDLL("librt.so.1", use_errno=True)
@@ -23,10 +23,14 @@ class KillTimer:
         _check(self._library.timer_create(time.CLOCK_BOOTTIME, event, ctypes.byref(self._timer)))
 
     def set(self, at_us: int) -> None:
-        """Replace the time by one of `clock.now_us`, or by 0 for none."""
+        """Replace the time by one of `clock.now_us`."""
         seconds, rest_us = divmod(at_us, 1_000_000)
         times = struct.pack("llll", 0, 0, seconds, rest_us * 1000)
         _check(self._library.timer_settime(self._timer, TIMER_ABSTIME, times, None))
+
+    def clear(self) -> None:
+        """Let the process live."""
+        self.set(0)
 
 
 def _check(result: int) -> None:

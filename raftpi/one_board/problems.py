@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from raftpi.client import Client
@@ -10,29 +11,63 @@ from raftpi.errors import ConfigurationError, RaftpiError, Refused, UsageError
 from raftpi.health.problem import Problem
 from raftpi.one_board import PREFIX, calendar
 from raftpi.one_board.entries import Entry, read_entries
+from raftpi.one_board.failures import FindingKind
 from raftpi.one_board.job import last_run
+from raftpi.one_board.record import read_record, record_path
 from raftpi.system import clock
 
 # Daylight saving skips an hour, and the timer of a job looks every 15 minutes.
 OVERDUE_S = 5400
 # A result stays in the verdict for two minutes, so it must be more than a move.
 SECOND_LOOK_S = 8.0
+_REMEDIES = {
+    FindingKind.FAILS: (
+        "see `journalctl -u {name} -u raftpi-holder@{name}` there. Mend it, and run `make boards`"
+    ),
+    FindingKind.CHECK: (
+        "see `journalctl -u raftpi-holder@{name}` there. Mend the service, or its check in "
+        "raftpi_one_board, and run `make boards`"
+    ),
+    FindingKind.ADDRESS_CONFLICT: (
+        "choose a free address outside the range that the router gives out, or give that device "
+        "another one"
+    ),
+}
 
 
 def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
     """Return the problems of the entries in this file."""
-    name, members = config.me.name, [member.name for member in config.members]
+    name = config.me.name
     try:
         entries = read_entries(path)
-        if first := {one.id for one in _look(client, entries, members)}:
-            time.sleep(SECOND_LOOK_S)
-            return [one for one in _look(client, entries, members) if one.id in first]
     except ConfigurationError as error:
         reason = f"{name} cannot start its services and jobs ({error})"
         return [Problem(f"entries_invalid:{name}", reason, "run `make boards`")]
-    except RaftpiError:
-        pass  # other problems say why the cluster does not answer
-    return []
+    found = [problem for entry in entries for problem in _of_holder(config, entry.name)]
+    # A service that fails has no holder now and then, which would say nothing new.
+    failing = {problem.subject for problem in found if problem.kind == FindingKind.FAILS.value}
+    others = [entry for entry in entries if entry.name not in failing]
+    with suppress(RaftpiError):  # other problems say why the cluster does not answer
+        found += _lasting(client, others, [member.name for member in config.members])
+    return found
+
+
+def _of_holder(config: Config, name: str) -> Iterator[Problem]:
+    record = read_record(record_path(config, name))
+    if record is None:
+        return
+    for finding in record.findings:
+        if clock.now_us() < finding.until_us:
+            remedy = _REMEDIES[finding.kind].format(name=name)
+            yield Problem(f"{finding.kind.value}:{name}", finding.reason, remedy)
+
+
+def _lasting(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> list[Problem]:
+    first = {problem.id for problem in _look(client, entries, members)}
+    if not first:
+        return []
+    time.sleep(SECOND_LOOK_S)
+    return [problem for problem in _look(client, entries, members) if problem.id in first]
 
 
 def _look(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> Iterator[Problem]:

@@ -10,16 +10,19 @@ from raftpi.cli.connection import SURVEY_TIMEOUT_S, open_client
 from raftpi.cli.output import print_line, print_note
 from raftpi.client import Client
 from raftpi.client.find_cluster import from_config
+from raftpi.client.tools.own_calls import make_call
 from raftpi.config.file import load_config
 from raftpi.errors import ConfigurationError, Refused, UsageError
-from raftpi.one_board import FILE_NAME, PREFIX, calendar, installation, job, units
+from raftpi.one_board import FILE_NAME, PREFIX, calendar, installation, job, retry, timing, units
 from raftpi.one_board.entries import Entry, read_entries
-from raftpi.one_board.holder import Holder, check_membership
+from raftpi.one_board.lock_request import check_membership
+from raftpi.one_board.process import Process
 
 
 def run(arguments: Namespace) -> int:
     """Be the holder or a standby of an entry, or run a job if it is due."""
     entry, board = _entry(arguments)
+    config = load_config(arguments.config)
     own = units.Units(entry.name)
     if entry.unit or own.installed():
         if not units.is_installed(entry, board):
@@ -28,22 +31,23 @@ def run(arguments: Namespace) -> int:
         if units.properties(own.holder, "MainPID") != [str(os.getpid())]:
             raise UsageError(f"only systemd may run this: sudo systemctl start {own.holder}")
     else:
-        installation.check_entries([entry], load_config(arguments.config))
-    holder = Holder(entry, board, print_note)
+        installation.check_entries([entry], config)
+    process = Process(entry, config, print_note)
     if not entry.calendar:
-        holder.serve(partial(_connect, arguments))
+        process.serve(partial(_connect, arguments))
         return 0
     if obstacle := units.unit_obstacle(entry.unit):
         raise Refused(obstacle)
     calendar.wait_for_clock()
     with _connect(arguments) as client:
-        check_membership(client, board)
-        lock = holder.new_lock(client)
+        make_call(client, partial(check_membership, board_name=board))
+        ttl_s = timing.ttl_s(entry, config.cluster.timing_name)
+        lock = client.lock(PREFIX + entry.name, ttl_s, value=board)
         if client.get(lock.name) is None:  # a new job waits for its first time
             first = job.new_run(entry.calendar)._replace(is_done=True)
             client.put(lock.name, first.text(), revision=0)
         return (
-            job.run_if_due(client, lock, entry.calendar, board, partial(holder.run_job, lock)) or 0
+            job.run_if_due(client, lock, entry.calendar, board, partial(process.run_job, lock)) or 0
         )
 
 
@@ -62,6 +66,15 @@ def trigger(arguments: Namespace) -> int:
             client.put(lock.name, job.new_run(entry.calendar).text())
     units.systemctl("restart", units.Units(entry.name).holder)
     print_line(f"{entry.name} is due now; see `journalctl -fu {entry.name}`")
+    return 0
+
+
+def verify(arguments: Namespace) -> int:
+    """End the pauses of this board's services, and wait until each works or has failed."""
+    need_root()
+    path = Path(arguments.config).with_name(FILE_NAME)
+    if path.exists():
+        retry.retry_and_wait(read_entries(path), load_config(arguments.config))
     return 0
 
 

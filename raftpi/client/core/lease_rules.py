@@ -37,6 +37,7 @@ class LeaseTrust:
         self.ttl_us = ttl_us
         self.trusted_until_us = sent_us + ttl_us * TRUSTED_PERCENT // 100
         self.next_renewal_us = sent_us + ttl_us // RENEWALS_PER_TTL
+        self._period_us = ttl_us // RENEWALS_PER_TTL
         self.loss = ""
         self.is_confirmed = True
         self.listeners: list[Callable[[], None]] = []
@@ -58,11 +59,16 @@ class LeaseTrust:
             self.give_up("no renewal was confirmed in time")
         return 0 if self.loss else left_us
 
+    def renew_every(self, period_us: int) -> None:
+        """Renew at least this often, from the next renewal on. The proof allows any period."""
+        self._period_us = min(period_us, self.ttl_us // RENEWALS_PER_TTL)
+
     def renewal_sent(self, number: int, now_us: int) -> None:
         """Record that a renewal is being sent. Each one has a number of its own, also a repeat."""
         self._sent_us[number] = now_us
         self.is_confirmed = False
-        self.next_renewal_us = now_us + self.ttl_us // REPEATS_PER_TTL
+        repeat_us = min(self._period_us // 2, self.ttl_us // REPEATS_PER_TTL)
+        self.next_renewal_us = now_us + repeat_us
 
     def renewal_confirmed(self, number: int, now_us: int) -> None:
         """Trust the lease anew, from the moment at which this very renewal was sent."""
@@ -73,7 +79,7 @@ class LeaseTrust:
         self._sent_us = {one: at_us for one, at_us in self._sent_us.items() if at_us > sent_us}
         trusted_us = self.ttl_us * TRUSTED_PERCENT // 100
         self.trusted_until_us = max(self.trusted_until_us, sent_us + trusted_us)
-        self.next_renewal_us = sent_us + self.ttl_us // RENEWALS_PER_TTL
+        self.next_renewal_us = sent_us + self._period_us
         self.is_confirmed = True
 
     def give_up(self, why: str) -> None:

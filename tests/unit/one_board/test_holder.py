@@ -1,102 +1,312 @@
-"""The order of a holder's steps, on virtual time. test_one_board.py has a real systemd."""
+"""How soon a service moves, what it outlasts, when it pauses, and what the owner is told."""
 
-import signal
-import subprocess
-import sys
-from contextlib import nullcontext
-from itertools import pairwise
-from types import SimpleNamespace
-from unittest.mock import MagicMock
+import statistics
 
 import pytest
 
-from raftpi.one_board import holder
+from raftpi.errors import RaftpiError
+from raftpi.one_board import timing
 from raftpi.one_board.entries import Entry
+from raftpi.one_board.failures import FindingKind
+from tests.unit.one_board.rig import Rig
 
-ENTRY = Entry("heater", "heater.service")
-
-
-class Board:
-    """Stands in for the clock, systemd and the lock. No renewal is confirmed."""
-
-    def __init__(self, monkeypatch, *, stop_s=3, exit_code=None, turn_count=1):
-        self.now_s = self.trusted_s = self.stopped_s = self.kill_s = 0
-        self.stop_s, self.turn_count, self.ttl_s = stop_s, turn_count, holder.ttl_s(ENTRY)
-        self.starts_s, self.releases_s = [], []
-        waiter = MagicMock(**{"__enter__.return_value.poll.return_value": exit_code})
-        for name, value in {
-            "clock": SimpleNamespace(now_us=lambda: self.now_s * 1e6),
-            "Units": lambda _: MagicMock(),
-            "KillTimer": lambda: self,
-            "systemctl": self.systemctl,
-            "properties": lambda *_: ["deactivating"],
-            "is_stopped": lambda _: self.now_s >= self.stopped_s,
-            "subprocess.Popen": lambda _: waiter,
-            "os._exit": sys.exit,
-            "signal": MagicMock(signal=lambda _, handler: setattr(self, "terminate", handler)),
-            "Holder._sleep": self.sleep,
-            "Holder._acquire": self.acquire,
-            "unit_obstacle": lambda _: "",
-        }.items():
-            monkeypatch.setattr(f"{holder.__name__}.{name}", value)
-
-    left_s = is_held = property(lambda self: max(0, self.trusted_s - self.now_s))
-
-    def serve(self):
-        client = SimpleNamespace(lock=lambda *_, **__: self)
-        holder.Holder(ENTRY, "pi1", print).serve(lambda: nullcontext(client))
-
-    def sleep(self, seconds):
-        self.now_s += seconds
-        assert not 0 < self.kill_s <= self.now_s
-
-    def set(self, at_us):
-        assert at_us / 1e6 + ENTRY.stop_s < self.trusted_s if at_us else self.stopped_s < 1e9
-        self.kill_s = at_us / 1e6
-
-    def acquire(self, *_):
-        self.trusted_s = self.now_s + 0.9 * self.ttl_s
-        return ""
-
-    def release(self):
-        assert self.now_s >= self.stopped_s
-        self.releases_s.append(self.now_s)
-        if len(self.releases_s) == self.turn_count:
-            self.terminate()
-
-    def systemctl(self, verb, *_, **__):
-        if verb == "start":
-            assert self.kill_s
-            self.starts_s.append(self.now_s)
-            self.stopped_s = 1e9
-        elif verb == "stop":
-            self.stopped_s = min(self.stopped_s, self.now_s + self.stop_s)
+HEATER = Entry("heater", "heater.service")
+BROKER = Entry("broker", "broker.service", address="192.168.1.50", check="true")
+NAME_SERVER = Entry("dns", address="192.168.1.53", check="true")
+MINUTE_S = 60
 
 
-def test_a_unit_outlasts_two_repeats_of_a_renewal_but_not_its_lock(monkeypatch):
-    board = Board(monkeypatch, stop_s=ENTRY.stop_s)
-    board.serve()
-    assert board.ttl_s / 2 + ENTRY.stop_s < board.stopped_s < board.trusted_s
+def rig_with(entry, timing_name="wifi", **service):
+    rig = Rig(entry, timing_name)
+    change(rig, **service)
+    return rig.start()
 
 
-def test_the_lock_is_not_released_while_a_process_is_left(monkeypatch):
-    board = Board(monkeypatch, stop_s=1000, exit_code=1)
-    with pytest.raises(SystemExit):
-        board.serve()
-    assert board.releases_s == []
+def change(rig, **service):
+    for board in rig.boards:
+        vars(board.service).update(service)
 
 
-def test_the_tries_of_a_failing_unit_slow_down(monkeypatch):
-    board = Board(monkeypatch, exit_code=1, turn_count=11)
-    board.serve()
-    pauses_s = [later - one for one, later in pairwise(board.starts_s)]
-    assert pauses_s == pytest.approx([5, 10, 20, 40, 80, 160, 320, 640, 900, 900], abs=6)
+def reasons(rig, kind):
+    return [finding.reason for finding in rig.findings() if finding.kind is kind]
 
 
-def test_the_kernel_kills_a_paused_process():
-    program = (
-        "import signal; from raftpi.one_board.kill_timer import KillTimer\n"
-        "from raftpi.system.clock import now_us\n"
-        "KillTimer().set(now_us() + 50_000); signal.raise_signal(signal.SIGSTOP)"
-    )
-    assert subprocess.call([sys.executable, "-c", program], timeout=60) == -signal.SIGKILL
+# --- moves and gaps -----------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("entry", "timing_name", "limit_s"),
+    # 41 s is the old time to live of 38 s, and an election.
+    [(BROKER, "wired", 28), (BROKER._replace(stop_s=2), "wired", 18), (BROKER, "wifi", 41)],
+)
+def test_the_service_moves_in_time_after_the_death_of_its_board(entry, timing_name, limit_s):
+    times_s = []
+    for seed in range(3):
+        rig = Rig(entry, timing_name, seed).start()
+        rig.settle().cut_power()
+        times_s.append(rig.until(rig.serving, 60))
+    assert statistics.median(times_s) <= limit_s
+
+
+@pytest.mark.parametrize(
+    ("entry", "timing_name", "gap_s"),
+    [
+        (BROKER, "wired", 6),
+        (BROKER._replace(stop_s=2), "wired", 6),
+        (BROKER, "wifi", 14),
+        (NAME_SERVER, "wifi", 7),
+    ],
+)
+@pytest.mark.parametrize("keeps_carrier", [True, False])
+def test_the_service_stays_through_a_gap(entry, timing_name, gap_s, keeps_carrier):
+    rig = Rig(entry, timing_name).start()
+    for _ in range(5):
+        holder = rig.settle()
+        holder.disconnect(keeps_carrier=keeps_carrier)
+        rig.after(gap_s, holder.connect)
+        assert rig.share_served(gap_s + 5) == 1
+    assert len(rig.starts) == 1
+
+
+def test_jobs_and_other_timings_keep_their_time_to_live():
+    job = HEATER._replace(calendar="03:00")
+    assert [timing.ttl_s(job, name) for name in ("wired", "wifi", "slow")] == [38, 38, 38]
+    assert timing.ttl_s(HEATER, "slow") == 38
+    assert timing.ttl_s(HEATER, "wifi") <= 38
+
+
+def test_a_unit_with_a_long_time_to_stop_begins():
+    assert Rig(HEATER._replace(stop_s=3600), "wired").start().settle()
+
+
+def test_an_idle_service_writes_nothing_and_only_its_holder_renews_often(monkeypatch):
+    rig = rig_with(BROKER)
+    holder = rig.settle()
+    before = rig.entry_count()
+    trusted = {board: set() for board in rig.boards}
+    for _ in range(2 * MINUTE_S):
+        rig.run(0.5)
+        for board, times_us in trusted.items():
+            times_us.add(board.request._claim.lease.trusted_until_us)
+    assert rig.entry_count() == before
+    assert len(trusted.pop(holder)) > 20
+    assert all(len(times_us) <= 6 for times_us in trusted.values())
+
+
+def test_a_holder_that_lacks_only_the_subnet_gives_way_without_a_pause():
+    rig = rig_with(BROKER)
+    holder = rig.settle()
+    holder.has_carrier = False
+    rig.until(lambda: rig.serving() not in (None, holder), 30)
+    assert holder.status.startswith("cannot run here: no interface has a link")
+    holder.has_carrier = True
+    rig.until(lambda: holder.status == "waits for its turn", 2)
+
+
+def test_a_standby_without_the_subnet_passes_the_lock_on():
+    rig = rig_with(BROKER)
+    holder = rig.settle()
+    for board in rig.boards:
+        board.has_carrier = board is holder
+    holder.terminate()
+    rig.run(20)
+    assert [board for _, board in rig.starts] == [holder, holder]
+
+
+# --- pauses -------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("entry", [BROKER, NAME_SERVER], ids=["unit", "address"])
+@pytest.mark.parametrize("keeps_carrier", [True, False])
+def test_there_is_no_pause_after_lost_links_however_often(entry, keeps_carrier):
+    rig = rig_with(entry)
+    for _ in range(5):
+        rig.settle()
+        for board in rig.boards:
+            board.disconnect(keeps_carrier=keeps_carrier)
+        rig.run(45)
+        assert rig.serving() is None
+        for board in rig.boards:
+            board.connect()
+        # An election, and no wait for the leases from before.
+        assert rig.until(rig.serving, 60) < 10
+    assert not any("is left to" in line for line in rig.lines)
+    assert rig.findings() == []
+
+
+@pytest.mark.parametrize("boards", [(), ("pi2",)])
+def test_a_script_that_crashes_every_two_minutes_runs_nine_tenths_of_the_time(boards):
+    rig = rig_with(HEATER._replace(boards=boards), fails_after_s=2 * MINUTE_S)
+    assert rig.share_served(20 * MINUTE_S) >= 0.9
+    assert "heater fails again and again" in reasons(rig, FindingKind.FAILS)[0]
+
+
+def test_a_service_that_failed_everywhere_is_tried_slowly_and_returns_by_itself():
+    rig = rig_with(HEATER, fails_after_s=0.1)
+    rig.run(6 * MINUTE_S)
+    before = rig.entry_count()
+    rig.run(11 * MINUTE_S)
+    # docs/COORDINATION.md has this figure.
+    assert 0 < (rig.entry_count() - before) * 24 * 60 / 11 <= 6500
+    assert "exit code 1" in reasons(rig, FindingKind.FAILS)[0]
+    change(rig, fails_after_s=None)
+    rig.until(lambda: all(board.status.startswith("is left to") for board in rig.boards), 5)
+    rig.until(rig.serving, 3 * MINUTE_S)
+    rig.until(lambda: not rig.findings(), 8 * MINUTE_S)
+
+
+def test_a_lone_board_returns_within_three_minutes_of_its_last_failure():
+    rig = rig_with(HEATER._replace(boards=("pi1",)), fails_after_s=0.1)
+    rig.run(15 * MINUTE_S)
+    times_s = [at_s for at_s, _ in rig.starts]
+    pauses_s = [later - earlier for earlier, later in zip(times_s, times_s[1:], strict=False)]
+    assert pauses_s[:8] == pytest.approx([5, 10, 20, 40, 80, 160, 160, 160], abs=4)
+
+
+def test_a_mended_service_runs_when_make_boards_ends():
+    rig = rig_with(BROKER, fails_after_s=0.1)
+    rig.run(6 * MINUTE_S)
+    change(rig, fails_after_s=None)
+    rig.verify(30)
+    assert rig.serving()
+    assert rig.findings() == []
+
+
+def test_make_boards_does_not_wait_for_a_service_that_works():
+    rig = rig_with(BROKER)
+    rig.settle()
+    rig.run(15)
+    assert rig.verify(30) < 0.5
+    assert len(rig.starts) == 1
+
+
+@pytest.mark.parametrize(
+    ("fault", "kind", "said"),
+    [
+        ({"fails_after_s": 0.1}, FindingKind.FAILS, "broker fails again and again: 2 times"),
+        ({"passes_check": False}, FindingKind.CHECK, "has never passed on pi"),
+        ({"queued_s": None}, FindingKind.FAILS, "has waited 60 s for another unit"),
+    ],
+)
+def test_make_boards_learns_that_it_has_broken_a_service(fault, kind, said):
+    rig = rig_with(BROKER)
+    holder = rig.settle()
+    rig.run(15)
+    change(rig, **fault)
+    if "passes_check" not in fault:
+        holder.unit.crash()
+        rig.run(3)
+    rig.verify(BROKER.start_s + 30)
+    assert any(said in reason for reason in reasons(rig, kind))
+
+
+def test_a_start_that_stays_queued_gives_way_but_a_slow_one_does_not():
+    rig = Rig(HEATER._replace(start_s=20))
+    first, second, _ = rig.boards
+    first.service.queued_s = None
+    second.service.queued_s = 15
+    second.service.start_takes_s = 100
+    first.start_holder()
+    rig.until(first.unit.is_queued, 30)
+    second.start_holder()
+    assert rig.until(second.unit.is_queued, 60) == pytest.approx(20, abs=3)
+    rig.until(second.serves, 120)
+    assert len(rig.starts) == 1
+
+
+# --- checks and findings ------------------------------------------------------------------------
+
+
+def test_a_check_may_fail_while_the_unit_starts_and_twice_later():
+    rig = rig_with(BROKER, passes_check=False)
+    holder = rig.settle()
+    rig.run(45)
+    change(rig, passes_check=True)
+    rig.run(30)
+    holder.service.passes_check = False
+    rig.run(4)
+    holder.service.passes_check = True
+    rig.run(10)
+    assert len(rig.starts) == 1
+    holder.service.passes_check = False
+    assert rig.until(lambda: rig.serving() not in (None, holder), 20) > 4
+    assert holder.status.endswith("the check ended with exit code 5")
+    assert rig.findings() == []
+
+
+def test_an_address_alone_goes_only_to_a_board_whose_check_passes():
+    rig = Rig(NAME_SERVER)
+    first, second, third = rig.boards
+    first.service.passes_check = second.service.passes_check = False
+    rig.start().run(20)
+    assert [board for _, board in rig.starts] == [third]
+    assert "the check of dns has never passed on pi1" in reasons(rig, FindingKind.CHECK)[0]
+    first.service.passes_check = True
+    third.service.passes_check = False
+    rig.until(first.serves, 20)
+    rig.run(10)
+    assert ["never" in reason for reason in reasons(rig, FindingKind.CHECK)] == [True, False]
+
+
+def test_a_standby_whose_check_begins_to_fail_leaves_the_queue():
+    rig = rig_with(NAME_SERVER)
+    holder = rig.settle()
+    change(rig, passes_check=False)
+    holder.service.passes_check = True
+    rig.run(15)
+    holder.cut_power()
+    rig.run(30)
+    assert len(rig.starts) == 1
+
+
+def test_a_service_that_fails_every_twenty_minutes_stays_named():
+    rig = rig_with(HEATER, "slow", fails_after_s=20 * MINUTE_S)
+    rig.run(82 * MINUTE_S)
+    assert "last after 20 min" in reasons(rig, FindingKind.FAILS)[0]
+    rig.verify(30)
+    for _ in range(4):
+        assert reasons(rig, FindingKind.FAILS)
+        rig.run(9 * MINUTE_S)
+
+
+def test_a_conflict_is_told_while_it_lasts_and_stops_nothing():
+    rig = rig_with(BROKER)
+    holder = rig.settle()
+    holder.address.other_device = "02:00:00:00:00:07"
+    assert rig.share_served(20) == 1
+    assert sum("02:00:00:00:00:07" in line for line in rig.lines) == 1
+    assert "192.168.1.50" in reasons(rig, FindingKind.ADDRESS_CONFLICT)[0]
+    holder.address.other_device = None
+    rig.run(2)
+    assert rig.findings() == []
+
+
+# --- boards that must not have it ---------------------------------------------------------------
+
+
+def test_a_board_that_is_no_member_starts_nothing():
+    rig = Rig(HEATER)
+    rig.boards[0].start_holder("pi9")
+    rig.run(MINUTE_S)
+    assert rig.starts == []
+    assert "pi9 is no member of the cluster" in rig.lines[0]
+
+
+def test_a_board_without_the_unit_asks_for_no_lock():
+    rig = rig_with(HEATER, obstacle="the unit heater.service is not installed")
+    rig.run(5)
+    before = rig.entry_count()
+    rig.run(20)
+    assert (rig.starts, rig.entry_count()) == ([], before)
+    change(rig, obstacle=None)
+    rig.until(rig.serving, 8)
+
+
+def test_the_lock_is_not_released_while_a_process_is_left():
+    rig = rig_with(HEATER)
+    holder = rig.settle()
+    holder.unit.is_stopped = lambda: False
+    holder.terminate()
+    with pytest.raises(RaftpiError, match="a process of heater.service is left"):
+        rig.run(MINUTE_S)
+    assert holder.request.left_s > 0

@@ -1,0 +1,20 @@
+"""Make calls of `client/core/` for which `Client` has no method."""
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from raftpi.client.client import Client
+from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.lease_calls import RenewedLeases
+
+T = TypeVar("T")
+
+
+def make_call(client: Client, call: Callable[[Caller], Steps[T]]) -> T:
+    """Make a call, which may wait for ever. Raises what it does, and UsageError after `close`."""
+    return client._pool.run(call)
+
+
+def make_lease_call(client: Client, call: Callable[[Caller, RenewedLeases], Steps[T]]) -> T:
+    """Do the same for a call that uses the leases which this client renews."""
+    return client._pool.run(call, client._pool.renewed_leases())

@@ -1,0 +1,47 @@
+"""What a holder tells the other processes of its board, in a file in memory."""
+
+import json
+from pathlib import Path
+from typing import NamedTuple
+
+from raftpi.config.file import Config
+from raftpi.one_board.failures import Finding, FindingKind
+from raftpi.system.durable_file import replace_file
+
+
+class Record(NamedTuple):
+    """Times are those of `clock.now_us`.
+
+    `retried_us`: when the holder was last reloaded. `settled_us`: from when on it knows whether
+    the service works.
+    """
+
+    retried_us: int
+    settled_us: int
+    findings: tuple[Finding, ...]
+
+
+def record_path(config: Config, name: str) -> Path:
+    """Return the file of an entry. On a board, systemd deletes it when the holder ends."""
+    return Path(f"{config.node.runtime}-one-board", name, "record.json")
+
+
+def write_record(path: Path, record: Record) -> None:
+    """Replace the file. Raises OSError."""
+    findings = [{**finding._asdict(), "kind": finding.kind.value} for finding in record.findings]
+    text = json.dumps({**record._asdict(), "findings": findings})
+    path.parent.mkdir(parents=True, exist_ok=True)
+    replace_file(path, text.encode(), mode=0o644)
+
+
+def read_record(path: Path) -> Record | None:
+    """Return None if no holder runs, or one of a release that writes no such record."""
+    try:
+        values = json.loads(path.read_bytes())
+        findings = tuple(
+            Finding(FindingKind(finding["kind"]), finding["reason"], int(finding["until_us"]))
+            for finding in values["findings"]
+        )
+        return Record(int(values["retried_us"]), int(values["settled_us"]), findings)
+    except (OSError, ValueError, TypeError, KeyError):
+        return None

@@ -1,0 +1,41 @@
+"""After a change by the owner, let each service of this board show whether it works."""
+
+import time
+from collections.abc import Sequence
+
+from raftpi.config.file import Config
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.record import read_record, record_path
+from raftpi.one_board.timing import in_us
+from raftpi.one_board.units import Units, systemctl
+from raftpi.system import clock
+
+POLL_S = 0.1
+# Besides the time to start: for a move, the checks that fail, and the stop.
+FURTHER_S = 30.0
+
+
+def retry_and_wait(entries: Sequence[Entry], config: Config) -> None:
+    """End the pauses, and wait until each holder knows more. Raises OSError.
+
+    What has failed is then in the holders' records, which the regular check reads.
+    """
+    services = [
+        entry for entry in entries if read_record(record_path(config, entry.name)) is not None
+    ]
+    if not services:
+        return
+    began_us = clock.now_us()
+    holders = [Units(entry.name).holder for entry in services]
+    systemctl("reload", *holders, may_fail=True)
+    for entry in services:
+        until_us = began_us + in_us(entry.start_s + FURTHER_S)
+        while clock.now_us() < until_us and not _is_settled(config, entry, began_us):
+            time.sleep(POLL_S)
+
+
+def _is_settled(config: Config, entry: Entry, began_us: int) -> bool:
+    record = read_record(record_path(config, entry.name))
+    if record is None:
+        return True
+    return record.retried_us >= began_us and record.settled_us <= clock.now_us()

@@ -1,0 +1,96 @@
+"""Start and stop the unit of an entry and its fence, with systemctl."""
+
+import os
+import subprocess
+import time
+
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.units import Units, is_stopped, properties, systemctl, unit_obstacle
+from raftpi.system import clock
+
+# systemd keeps such a link for the journal while a unit runs. It only saves a call of systemctl.
+INVOCATION_LINK = "/run/systemd/units/invocation:"
+
+
+class SystemdUnit:
+    """`interfaces.Unit` on a board."""
+
+    def __init__(self, entry: Entry) -> None:
+        self._name = entry.name
+        self._unit = entry.unit
+        self._own = Units(entry.name)
+        self._waiter: subprocess.Popen[bytes] | None = None
+
+    def obstacle(self) -> str | None:
+        return unit_obstacle(self._unit) or None
+
+    def start(self) -> None:
+        systemctl("reset-failed", self._unit, may_fail=True)
+        self._own.flag.with_suffix(".next").touch()
+        systemctl("start", self._own.fence)
+        # It goes on waiting during a restart.
+        self._waiter = subprocess.Popen(["systemctl", "start", "--wait", self._unit])
+
+    def is_queued(self) -> bool:
+        if os.path.lexists(f"{INVOCATION_LINK}{self._unit}"):
+            return False
+        state, job = properties(self._unit, "ActiveState", "Job")
+        return state in ("inactive", "failed") and _is_job(job)
+
+    def changed_us(self) -> int:
+        (changed_us,) = properties(self._unit, "StateChangeTimestampMonotonic")
+        systemd_now_us = time.monotonic_ns() // 1000  # noqa: TID251  # the clock of systemd
+        return clock.now_us() - (systemd_now_us - int(changed_us or 0))
+
+    def has_ended(self) -> bool:
+        return self._waiter is not None and self._waiter.poll() is not None
+
+    def failure(self) -> str | None:
+        assert self._waiter is not None
+        names = ("ConditionResult", "Result", "ExecMainCode", "ExecMainStatus")
+        condition, result, end, status = properties(self._unit, *names)
+        if self._waiter.returncode:
+            return f"its unit has failed{_detail(result, status)}; see `journalctl -u {self._name}`"
+        if condition != "yes":
+            return "a condition in its unit is not met"
+        if end == str(os.CLD_KILLED):  # systemd takes SIGTERM for a success
+            return "a signal has ended its unit"
+        if not self._own.flag.exists():
+            return "its fence was stopped"
+        return None
+
+    def stop(self) -> None:
+        if self._waiter is not None:
+            self._waiter.kill()
+            self._waiter.wait()
+            self._waiter = None
+        # A stop also reaches each unit that requires this one, even if this one does not run.
+        if not (_is_idle(self._own.fence) and _is_idle(self._unit)):
+            systemctl("stop", "--no-block", self._own.fence, self._unit, may_fail=True)
+
+    def is_fence_active(self) -> bool:
+        return properties(self._own.fence, "ActiveState") == ["active"]
+
+    def is_stopped(self) -> bool:
+        return is_stopped(self._own.fence) and is_stopped(self._unit)
+
+
+def _is_idle(unit: str) -> bool:
+    """Return whether a unit is stopped, and nobody has asked for its start."""
+    state, group, job = properties(unit, "ActiveState", "ControlGroup", "Job")
+    return state in ("inactive", "failed") and not group and not _is_job(job)
+
+
+def _is_job(number: str) -> bool:
+    return number not in ("", "0")
+
+
+def _detail(result: str, status: str) -> str:
+    """Return systemd's Result= of a failed unit for people."""
+    if result == "exit-code" and status != "0":
+        return f" with exit code {status}"
+    if result in ("signal", "core-dump"):
+        return f" by signal {status}"
+    if result in ("", "success"):  # a unit that it requires has failed
+        return ""
+    return f" with the result {result}"
