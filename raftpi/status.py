@@ -470,6 +470,9 @@ def _field_values(value: Any) -> dict[str, Any]:
     # Without damage, `scrub` keeps the bytes of earlier releases. Those ignore this field.
     if values.get("unacknowledged_count") == 0:
         del values["unacknowledged_count"]
+    # So does `report` while the entries are not known.
+    if isinstance(value, ReportStatus) and value.entries_digest is None:
+        del values["entries_digest"]
     return values
 
 
