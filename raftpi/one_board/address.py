@@ -38,15 +38,7 @@ class Address:
 
     def has_link(self) -> bool:
         """Return whether an interface has a link and the address's subnet."""
-        return self.find_interface() is not None
-
-    def find_interface(self) -> str | None:
-        """Return the preferred interface that has a link and the address's subnet."""
-        for route in netdevice.routes():
-            is_direct = route.gateway is None and route.subnet.prefixlen > 0
-            if is_direct and self._address in route.subnet and netdevice.has_link(route.interface):
-                return route.interface
-        return None
+        return self._find_interface() is not None
 
     def other_use(self) -> str | None:
         """Return what this board's routes know the address as, if they do."""
@@ -65,7 +57,7 @@ class Address:
         While no interface has a link, the address stays where it is.
         """
         now_s = clock.now_us() / 1e6
-        linked = self.find_interface()
+        linked = self._find_interface()
         if linked is not None:
             self._use(linked, now_s)
         self._had_link = linked is not None
@@ -79,6 +71,14 @@ class Address:
         self._remove_everywhere()
         self._interface = None
         self._arp.end()
+
+    def _find_interface(self) -> str | None:
+        """Return the preferred interface that has a link and the address's subnet."""
+        for route in netdevice.routes():
+            is_direct = route.gateway is None and route.subnet.prefixlen > 0
+            if is_direct and self._address in route.subnet and netdevice.has_link(route.interface):
+                return route.interface
+        return None
 
     def _use(self, interface: str, now_s: float) -> None:
         """Have the address added and announced at once if its interface or its link is new."""
