@@ -14,13 +14,18 @@ from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.one_board.holder import Holder, State
 from raftpi.one_board.interfaces import Board
 from raftpi.one_board.lock_request import LockRequest, RequestState
-from raftpi.raft.configuration import PROFILES
+from raftpi.raft.configuration import PROFILES, Timing
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 from tests.unit.one_board.models import AddressModel, CheckModel, Service, UnitModel, us
 
 RESTART_S = 5
+# Heartbeats cost most of the time of a run. With these, locks have the same times to live.
+FEW_HEARTBEATS = {
+    "wired": Timing(heartbeat_us=350_000, election_min_us=700_000, election_max_us=1_000_000),
+    "wifi": Timing(heartbeat_us=1_000_000, election_min_us=2_000_000, election_max_us=3_000_000),
+}
 # A holder that asks for more steps than this without letting time pass would use a whole core.
 STEPS_AT_ONCE_COUNT = 20
 
@@ -32,12 +37,13 @@ class Killed(BaseException):
 class Rig:
     """The cluster and its boards. `starts` has the time and the board of each start."""
 
-    def __init__(self, entry, timing="wifi", seed=1, drift_ppm=0):
+    def __init__(self, entry, timing="wifi", seed=1, drift_ppm=0, *, has_real_heartbeats=False):
         self.entry = entry
         self.timing = timing
         self.rng = SeededRandom(f"holders {seed}")
+        of_nodes = PROFILES[timing] if has_real_heartbeats else FEW_HEARTBEATS[timing]
         self.cluster = VirtualCluster(
-            3, seed, timing=PROFILES[timing], feature_level=COORDINATION_LEVEL, keep_sent=False
+            3, seed, timing=of_nodes, feature_level=COORDINATION_LEVEL, keep_sent=False
         )
         self.scheduler = self.cluster.scheduler
         self.starts = []
@@ -46,7 +52,7 @@ class Rig:
         self.cluster.elect()
 
     def start(self):
-        """Start the holders, and wait until the service runs and the others are standbys."""
+        """Start the holders."""
         for board in self.boards:
             if self.entry.is_for(board.name):
                 board.start_holder()
@@ -146,6 +152,7 @@ class RigBoard:
         drift_ppm = self.rng.pick((-drift_ppm, drift_ppm))
         clock = DriftingClock(drift_ppm=drift_ppm, offset_us=self.rng.below(us(1000)))
         self.machine = ClientMachine(rig.cluster, clock, self.rng, loss=0)
+        self.machine.timer_slack_us = 0
         self.service = Service()
         self.unit = UnitModel(self) if rig.entry.unit else None
         self.address = AddressModel(self) if rig.entry.address else None

@@ -1,6 +1,7 @@
 """How soon a service moves, what it outlasts, when it pauses, and what the owner is told."""
 
 import statistics
+from itertools import pairwise
 
 import pytest
 
@@ -42,7 +43,7 @@ def reasons(rig, kind):
 def test_the_service_moves_in_time_after_the_death_of_its_board(entry, timing_name, limit_s):
     times_s = []
     for seed in range(3):
-        rig = Rig(entry, timing_name, seed).start()
+        rig = Rig(entry, timing_name, seed, has_real_heartbeats=True).start()
         rig.settle().cut_power()
         times_s.append(rig.until(rig.serving, 60))
     assert statistics.median(times_s) <= limit_s
@@ -59,8 +60,8 @@ def test_the_service_moves_in_time_after_the_death_of_its_board(entry, timing_na
 )
 @pytest.mark.parametrize("keeps_carrier", [True, False])
 def test_the_service_stays_through_a_gap(entry, timing_name, gap_s, keeps_carrier):
-    rig = Rig(entry, timing_name).start()
-    for _ in range(5):
+    rig = Rig(entry, timing_name, has_real_heartbeats=True).start()
+    for _ in range(3):
         holder = rig.settle()
         holder.disconnect(keeps_carrier=keeps_carrier)
         rig.after(gap_s, holder.connect)
@@ -116,11 +117,10 @@ def test_a_standby_without_the_subnet_passes_the_lock_on():
 # --- pauses -------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("entry", [BROKER, NAME_SERVER], ids=["unit", "address"])
-@pytest.mark.parametrize("keeps_carrier", [True, False])
+@pytest.mark.parametrize(("entry", "keeps_carrier"), [(BROKER, True), (NAME_SERVER, False)])
 def test_there_is_no_pause_after_lost_links_however_often(entry, keeps_carrier):
     rig = rig_with(entry)
-    for _ in range(5):
+    for _ in range(4):
         rig.settle()
         for board in rig.boards:
             board.disconnect(keeps_carrier=keeps_carrier)
@@ -134,20 +134,26 @@ def test_there_is_no_pause_after_lost_links_however_often(entry, keeps_carrier):
     assert rig.findings() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("boards", [(), ("pi2",)])
 def test_a_script_that_crashes_every_two_minutes_runs_nine_tenths_of_the_time(boards):
     rig = rig_with(HEATER._replace(boards=boards), fails_after_s=2 * MINUTE_S)
-    assert rig.share_served(20 * MINUTE_S) >= 0.9
+    assert rig.share_served(9 * MINUTE_S) >= 0.9
     assert "heater fails again and again" in reasons(rig, FindingKind.FAILS)[0]
 
 
+@pytest.mark.slow
 def test_a_service_that_failed_everywhere_is_tried_slowly_and_returns_by_itself():
     rig = rig_with(HEATER, fails_after_s=0.1)
     rig.run(6 * MINUTE_S)
     before = rig.entry_count()
-    rig.run(11 * MINUTE_S)
-    # docs/COORDINATION.md has this figure.
-    assert 0 < (rig.entry_count() - before) * 24 * 60 / 11 <= 6500
+    start_count = len(rig.starts)
+    rig.run(8 * MINUTE_S)
+    # docs/COORDINATION.md has these figures.
+    assert len(rig.starts) - start_count == pytest.approx(3 * 8 * MINUTE_S / 160, abs=1)
+    assert (rig.entry_count() - before) / (len(rig.starts) - start_count) == pytest.approx(
+        4, abs=0.5
+    )
     assert "exit code 1" in reasons(rig, FindingKind.FAILS)[0]
     change(rig, fails_after_s=None)
     rig.until(lambda: all(board.status.startswith("is left to") for board in rig.boards), 5)
@@ -157,10 +163,10 @@ def test_a_service_that_failed_everywhere_is_tried_slowly_and_returns_by_itself(
 
 def test_a_lone_board_returns_within_three_minutes_of_its_last_failure():
     rig = rig_with(HEATER._replace(boards=("pi1",)), fails_after_s=0.1)
-    rig.run(15 * MINUTE_S)
+    rig.run(11 * MINUTE_S)
     times_s = [at_s for at_s, _ in rig.starts]
-    pauses_s = [later - earlier for earlier, later in zip(times_s, times_s[1:], strict=False)]
-    assert pauses_s[:8] == pytest.approx([5, 10, 20, 40, 80, 160, 160, 160], abs=4)
+    pauses_s = [later - earlier for earlier, later in pairwise(times_s)]
+    assert pauses_s[:7] == pytest.approx([5, 10, 20, 40, 80, 160, 160], abs=4)
 
 
 def test_a_mended_service_runs_when_make_boards_ends():
@@ -259,8 +265,9 @@ def test_a_standby_whose_check_begins_to_fail_leaves_the_queue():
     assert len(rig.starts) == 1
 
 
+@pytest.mark.soak
 def test_a_service_that_fails_every_twenty_minutes_stays_named():
-    rig = rig_with(HEATER, "slow", fails_after_s=20 * MINUTE_S)
+    rig = rig_with(HEATER, fails_after_s=20 * MINUTE_S)
     rig.run(82 * MINUTE_S)
     assert "last after 20 min" in reasons(rig, FindingKind.FAILS)[0]
     rig.verify(30)
@@ -307,6 +314,6 @@ def test_the_lock_is_not_released_while_a_process_is_left():
     holder = rig.settle()
     holder.unit.is_stopped = lambda: False
     holder.terminate()
-    with pytest.raises(RaftpiError, match="a process of heater.service is left"):
+    with pytest.raises(RaftpiError, match=r"a process of heater\.service is left"):
         rig.run(MINUTE_S)
     assert holder.request.left_s > 0

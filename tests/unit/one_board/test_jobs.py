@@ -66,7 +66,8 @@ def verdict(cluster, monkeypatch, tmp_path):
 
     def kinds(text='a = {calendar = "02:30"}'):
         (tmp_path / "file").write_text(text)
-        config = SimpleNamespace(me=members[0], members=members)
+        node = SimpleNamespace(runtime=tmp_path / "run")
+        config = SimpleNamespace(me=members[0], members=members, node=node)
         return [one.kind for one in problems.entry_problems(cluster, config, tmp_path / "file")]
 
     return kinds

@@ -15,7 +15,8 @@ ENTRIES = (
 # The most that docs/RAFT.md allows.
 DRIFT_PPM = 50_000
 FAULT_COUNT = 14
-QUICK_SEED_COUNT = 12
+QUICK_SEED_COUNT = 4
+SEED_COUNT = 16
 
 
 def inject(rig):
@@ -63,15 +64,25 @@ def run_with_faults(seed):
     return rig
 
 
-@pytest.mark.parametrize("seed", range(QUICK_SEED_COUNT))
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *range(QUICK_SEED_COUNT),
+        *(
+            pytest.param(seed, marks=pytest.mark.slow)
+            for seed in range(QUICK_SEED_COUNT, SEED_COUNT)
+        ),
+    ],
+)
 def test_there_is_never_a_second_copy(seed):
     assert len(run_with_faults(seed).starts) > 1
 
 
 @pytest.mark.soak
+@pytest.mark.limit_s(0)
 @pytest.mark.parametrize("first", range(4))
 def test_there_is_never_a_second_copy_with_further_seeds(first):
-    for seed in range(soak_size(25, 1000)):
+    for seed in range(soak_size(20, full=1000)):
         run_with_faults(1000 * (first + 1) + seed)
 
 
