@@ -7,7 +7,9 @@ from raftpi.command import Item
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import NewerVersion, Refused
 from raftpi.formats.units import shown_bytes
+from raftpi.kv.reserve import RESERVED_PREFIX
 from raftpi.kv.store import item_bytes
+from raftpi.node.reserve import PART_BYTES
 from raftpi.raft.configuration import Configuration
 from raftpi.recovery.backup_file import BackupHeader
 from raftpi.recovery.bounds import Bounds, bounds_in, highest, set_aside_paths
@@ -84,8 +86,14 @@ def restore_backup(
 def _within(items: Iterable[Item], limit_bytes: int, name: str) -> Iterator[Item]:
     """Yield the items. Raise Refused after the last one if they take more memory than the limit."""
     size_bytes = 0
+    # A full store may have these keys above its limit, and its backup must still fit.
+    reserve_bytes = PART_BYTES
     for item in items:
-        size_bytes += item_bytes(len(item.key), len(item.value))
+        key_bytes = item_bytes(len(item.key), len(item.value))
+        if item.key.startswith(RESERVED_PREFIX) and key_bytes <= reserve_bytes:
+            reserve_bytes -= key_bytes
+        else:
+            size_bytes += key_bytes
         if size_bytes <= limit_bytes:
             yield item
     if size_bytes > limit_bytes:

@@ -140,3 +140,12 @@ def test_a_directory_that_cannot_be_read_is_never_passed_over_silently(error, mo
     else:
         with pytest.raises(Refused, match="cannot tell which locks"):
             restored(MemoryDisk())
+
+
+def test_the_keys_of_jobs_may_be_above_the_limit(monkeypatch):
+    job = Item(key=b"one-board/tidy", value=b"run", revision=5)
+    monkeypatch.setattr(f"{__name__}.ITEMS", [*ITEMS, job])
+    disk = MemoryDisk()
+    restored(disk, limit_bytes=10 * item_bytes(2, 100))
+    held, _ = read_held_state(disk, DIRECTORY)
+    assert held.key_count == 11
