@@ -38,6 +38,18 @@ def next_wheel(wheel: Path, directory: Path, version: str, *, crashes: bool = Fa
     return changed_wheel(wheel, directory / f"wheel-{version}", changes)
 
 
+def release_wheel(release: str, directory: Path) -> Path:
+    """Extract a commit into `directory / release`, and return its wheel."""
+    tree = directory / release
+    tree.mkdir()
+    archive = subprocess.run(
+        ["git", "archive", "--format=tar", release], cwd=ROOT, capture_output=True, check=False
+    )
+    assert archive.returncode == 0, archive.stderr.decode()
+    subprocess.run(["tar", "x"], cwd=tree, input=archive.stdout, check=True)
+    return build(tree, directory / "old-wheel")
+
+
 class Owner:
     """The owner's releases, inventory and playbooks, and the measurements of each task.
 
@@ -56,16 +68,7 @@ class Owner:
         self.static_addresses: dict[int, str] = {}
         self.write_inventory()
         self.old_tree = directory / release
-        self.old_tree.mkdir()
-        archive = subprocess.run(
-            ["git", "archive", "--format=tar", release],
-            cwd=ROOT,
-            capture_output=True,
-            check=False,
-        )
-        assert archive.returncode == 0, archive.stderr.decode()
-        subprocess.run(["tar", "x"], cwd=self.old_tree, input=archive.stdout, check=True)
-        self.old_wheel = build(self.old_tree, directory / "old-wheel")
+        self.old_wheel = release_wheel(release, directory)
         self.new_wheel = self.deployment.wheel
 
     # --- releases ---

@@ -2,9 +2,12 @@
 
 import json
 import re
+import shutil
 import signal
 import textwrap
-from contextlib import contextmanager
+import time
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import pytest
 import yaml
@@ -20,6 +23,7 @@ from tests.deployment.boards.household import (
     new_household,
     wait_for_names,
 )
+from tests.deployment.boards.laptop import HOME
 from tests.deployment.boards.one_board import (
     BROKER_TASKS,
     ENTRIES,
@@ -29,14 +33,22 @@ from tests.deployment.boards.one_board import (
     Observer,
     use_repository,
 )
+from tests.deployment.boards.owner import release_wheel
 from tests.deployment.boards.second_week import RAFTPI
-from tests.deployment.boards.services import is_active, main_pid, send_signal
+from tests.deployment.boards.services import is_active, journal, main_pid, send_signal
+from tests.integration.compatibility.versions import RELEASES
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
 ADDRESS = "192.168.1.50"
 HOLDERS = {"mosquitto": HOLDER, "heat": "raftpi-holder@heater"}
+RESTART_BROKER = """  register: settings
+- name: Restart the broker
+  ansible.builtin.command: systemctl try-restart mosquitto
+  when: settings is changed
+"""
+HANGS_BEFORE_THE_BROKER = ("-pType=oneshot", "-pBefore=mosquitto.service", "sleep", "infinity")
 
 
 def test_the_playbook_installs_services_that_survive_a_paused_holder(cluster, leader, tmp_path):
@@ -88,6 +100,14 @@ def wait_for_problem(text):
         return text in BOARDS[0].attempt("raftpi", "status", "--check").stdout
 
     wait_until(is_told, text, MOVE_LIMIT_S, poll_s=5)
+
+
+def wait_for_status(text):
+    def have_all():
+        words = ("systemctl", "show", "--property=StatusText", HOLDER)
+        return all(text in board.run(*words) for board in BOARDS)
+
+    wait_until(have_all, text, 2 * MOVE_LIMIT_S, poll_s=2)
 
 
 @pytest.fixture(scope="module")
@@ -238,6 +258,106 @@ def test_a_job_is_taken_over_and_its_failure_is_told(observer):
         wait_until(is_done, "another board has done it", MOVE_LIMIT_S, poll_s=2)
     observer.wait_for_standbys()
     assert run_count() == first + 4
+
+
+@contextmanager
+def own_tasks(laptop, text):
+    """Change own.yml for the block. The caller runs `make boards` after each change."""
+    path = laptop.clone / "ansible/own.yml"
+    path.write_text(text)
+    try:
+        yield
+    finally:
+        path.write_text(BROKER_TASKS + OTHER_TASKS)
+
+
+def broker_with(settings):
+    """Return own.yml with other settings for the broker, and the manual's restart after them."""
+    return BROKER_TASKS.replace("allow_anonymous true", settings) + RESTART_BROKER + OTHER_TASKS
+
+
+@pytest.mark.soak
+def test_a_broker_that_failed_everywhere_runs_when_it_is_mended(household, observer):
+    laptop = household.laptop
+    with own_tasks(laptop, broker_with("max_keepalve 120")):
+        laptop.run("make boards", fails=True)
+        wait_for_problem("mosquitto fails again and again")
+        wait_for_status("is left to the other boards for 80 s")
+    assert "The cluster is healthy" in laptop.run("make boards")
+    assert observer.look()["mosquitto"]
+    observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+def test_services_return_without_a_pause_when_the_cables_do(observer, table):
+    with ExitStack() as stack:
+        for board in BOARDS:
+            stack.enter_context(cable_pulled(board))
+        wait_until(lambda: not any(observer.look().values()), "all has stopped", MOVE_LIMIT_S, 1)
+        wait_for_status("cannot run here: no interface has a link")
+        since = f"--since=@{time.time():.0f}"
+    took_s = wait_until(lambda: all(observer.look().values()), "all runs", MOVE_LIMIT_S, 0.3)
+    table.add("services run again after all cables return", [took_s], unit="s")
+    observer.publish(LAPTOP)
+    for board in BOARDS:
+        assert "is left to" not in board.run("journalctl", "-u", "raftpi-holder@*", since)
+
+
+@pytest.mark.soak
+def test_make_boards_names_a_check_that_cannot_pass(household, observer):
+    laptop = household.laptop
+    with own_tasks(laptop, broker_with("allow_anonymous false")):
+        shown = laptop.run("make boards")
+    assert "the check of mosquitto has never passed" in shown
+    assert "The cluster is healthy" not in shown
+    with own_tasks(laptop, broker_with("allow_anonymous true")):
+        assert "The cluster is healthy" in laptop.run("make boards")
+    observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+def test_an_edited_unit_takes_effect_at_once_and_its_crashes_are_named(household, observer):
+    laptop, holder = household.laptop, observer.holder("heat")
+    crashing = OTHER_TASKS.replace("heat infinity & wait", "heat 15; exit 1")
+    with own_tasks(laptop, BROKER_TASKS + crashing):
+        laptop.run("make boards")
+    # Each board has it twice. Nothing else could have ended the old command line.
+    wait_for_problem("heater fails again and again")
+    assert "exit code 1" in journal(holder, HOLDERS["heat"])
+    for board in BOARDS:
+        assert "for 10 s" not in journal(board, HOLDERS["heat"])
+    laptop.run("make boards")
+    assert observer.holder("heat").attempt("pgrep", "-f", "^heat infinity").returncode == 0
+    for board in BOARDS:  # or the next tests would wait for the end of the problem
+        board.run("systemctl", "restart", HOLDERS["heat"])
+
+
+@pytest.mark.soak
+def test_a_restart_that_waits_for_ever_gives_way(observer):
+    holder = observer.holder()
+    holder.run("systemd-run", "--no-block", "-u", "late", *HANGS_BEFORE_THE_BROKER)
+    holder.run("systemctl", "restart", "--no-block", "mosquitto")
+    observer.holder(without=holder)
+    holder.run("systemctl", "stop", "late")
+    observer.publish(LAPTOP)
+    assert "for another unit" in journal(holder, HOLDER)
+    holder.run("raftpi", "one-board", "verify")
+
+
+@pytest.mark.soak
+def test_holders_of_the_last_release_and_of_this_one_take_turns(household, observer, tmp_path):
+    laptop = household.laptop
+    wheel = shutil.copy(release_wheel(RELEASES[-1], tmp_path), laptop.home)
+    laptop.answer(f"make boards raftpi_wheel={HOME}/{Path(wheel).name}", "y")
+    laptop.run(f"make boards-upgrade ARGS='--limit {BOARDS[0].name}'")
+    observer.wait_for_standbys()
+    records = [one.path("/run/raftpi-one-board/mosquitto/record.json") for one in BOARDS]
+    assert [path.exists() for path in records] == [True, False, False]
+    # The queue has a fixed order, so each of the three hands over once.
+    moved_from = {signal_holders(observer, "STOP", "main")["mosquitto"] for _ in BOARDS}
+    assert moved_from == set(BOARDS)
+    assert "The cluster is healthy" in laptop.run("make boards")
+    observer.publish(LAPTOP)
 
 
 @pytest.mark.soak
