@@ -1,8 +1,11 @@
 """Which units get the warning about Docker. tests/deployment/containers has the real engines."""
 
+import re
+
 import pytest
 
 from raftpi.one_board import containers
+from tests.project.docs.blocks import blocks
 
 OUTLASTS = "can outlast the unit"
 RESTARTS = "starts it again after a power cut"
@@ -93,3 +96,10 @@ def test_only_the_cause_that_applies_is_named(warning_of, text, cause):
 )
 def test_other_units_get_no_warning(warning_of, text):
     assert warning_of(text) is None
+
+
+def test_the_recipe_of_the_manual_gets_no_warning_and_needs_its_precautions(warning_of):
+    (recipe,) = blocks("docs/COORDINATION.md", "ini", "docker compose")
+    assert warning_of(recipe) is None
+    assert RESTARTS in warning_of(re.sub(r".*docker update.*", "", recipe))
+    assert OUTLASTS in warning_of(recipe.replace("ExecStopPost=", "ExecStop="))
