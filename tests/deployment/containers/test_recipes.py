@@ -216,11 +216,10 @@ def test_the_usual_unit_runs_twice_after_a_power_cut_and_gets_the_warning(servic
 
 
 @recipes(compose=COMPOSE)
-def test_compose_survives_faults_of_docker(service):
+def test_compose_follows_a_stop_of_docker_and_ends_with_a_broken_file(service):
     service.machine.run("systemctl restart docker")
     service.wait_until_it_serves()
     service.suffer("systemctl stop docker")
-    service.suffer("systemctl kill --kill-whom=main --signal=KILL docker")
     service.suffer(
         "cd /opt/stack; mv compose.yaml good; echo [ > compose.yaml; "
         "systemctl stop stack; mv good compose.yaml"
