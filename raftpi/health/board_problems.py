@@ -39,7 +39,8 @@ def _node(status: NodeStatus, name: str, leader: NodeStatus | None) -> _Found:
         reason = f"{name} has injected faults ({status.mischief})"
         yield "injected_faults", reason, "end the fault test, or wait for its end"
     limit_bytes = status.data_limit_bytes
-    if limit_bytes * NEARLY_FULL_PERCENT / 100 < status.data_bytes <= limit_bytes:
+    is_told = status.data_bytes > limit_bytes and bool(status.needs_person)
+    if 0 < limit_bytes * NEARLY_FULL_PERCENT / 100 < status.data_bytes and not is_told:
         reason = f"the data takes more than {NEARLY_FULL_PERCENT} % of its memory limit on {name}"
         yield "memory", reason, "delete keys, or increase store.limit_bytes"
 

@@ -26,6 +26,16 @@ PART_BYTES = 256 * 1024
 IDLE_LEASE_COUNT = 256
 SHORT_TTL_MS = 300_000
 SESSION_LEASE_COUNT = 4
+# All parts together take less than this.
+RESERVE_BYTES = 1024 * 1024
+# With a very small limit, the reserve counts only up to this part of it.
+EXCESS_PERCENT = 10
+
+
+def is_overfull(size_bytes: int, limit_bytes: int) -> bool:
+    """Return whether the data exceeds a limit by more than the reserve explains."""
+    excess_bytes = min(RESERVE_BYTES, limit_bytes * EXCESS_PERCENT // 100)
+    return limit_bytes > 0 and size_bytes > limit_bytes + excess_bytes
 
 
 @dataclass(frozen=True, slots=True)

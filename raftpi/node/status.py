@@ -3,6 +3,7 @@
 from raftpi.formats.units import shown_bytes
 from raftpi.health.status_led import LedStatus
 from raftpi.node.node import Node
+from raftpi.node.reserve import is_overfull
 from raftpi.node.silence import spare_count
 from raftpi.raft.configuration import Member
 from raftpi.raft.ready import Role
@@ -120,7 +121,7 @@ def _needed_action(node: Node, name: str, now_us: int) -> str:
     if action:
         return action
     size_bytes, limit_bytes = node.machine.size_bytes, node.data_limits.own_bytes
-    if 0 < limit_bytes < size_bytes:
+    if is_overfull(size_bytes, limit_bytes):
         return (
             f"memory full: the data takes {shown_bytes(size_bytes)}, and may take "
             f"{shown_bytes(limit_bytes)} on this node. Delete keys, or set store.limit_bytes"

@@ -33,6 +33,7 @@ def ids(*changes, **options):
         ({"in_doubt": True}, "no_vote:pi2"),
         ({"behind_us": 31_000_000}, "lag:pi2"),
         ({"data_bytes": 91, "data_limit_bytes": 100}, "memory:pi2"),
+        ({"data_bytes": 105, "data_limit_bytes": 100}, "memory:pi2"),
         ({"sync": SyncStatus(pending_us=11_000_000)}, "disk_slow:pi2"),
         (
             {"sync": SyncStatus(count=999, p99_us=600_000), "wear": WearStatus(last_day=BUSY)},

@@ -232,9 +232,10 @@ def test_a_node_whose_data_exceeds_its_limit_needs_manual_action():
     cluster, leader = cluster_with(11)
     Writer(cluster).put(b"a")
     now_us = cluster.now_us
-    set_limit(cluster, leader, size(cluster, leader))
+    # The reserve for services explains this. The playbook would take no board for healthy.
+    set_limit(cluster, leader, size(cluster, leader) * 95 // 100)
     assert status_of(cluster.node(leader), name="pi1", now_us=now_us).needs_person == ""
-    set_limit(cluster, leader, size(cluster, leader) - 1)
+    set_limit(cluster, leader, size(cluster, leader) * 85 // 100)
     needed = status_of(cluster.node(leader), name="pi1", now_us=now_us).needs_person
     assert "store.limit_bytes" in needed
 
