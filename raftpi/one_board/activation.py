@@ -47,7 +47,7 @@ class Cause(Enum):
     NO_LINK = auto()
     UNIT_SUCCEEDED = auto()
     UNIT_FAILED = auto()
-    START_QUEUED = auto()
+    NEVER_STARTED = auto()
     CHECK_FAILED = auto()
     CHECK_NEVER_PASSED = auto()
 

@@ -14,22 +14,22 @@ STEADY_US = 10_000_000
 # Each try writes to all SD cards, so the pause doubles while the service does not start.
 FIRST_PAUSE_US = 5_000_000
 LONGEST_PAUSE_US = 160_000_000
-# Runs that each fail within SHORT_RUN_US form a series. The other boards have their turns between
-# them, so two may be SERIES_GAP_US apart.
+# Two runs that each fail within SHORT_RUN_US begin a series. The other boards have their turns in
+# between, so its failures may be SERIES_GAP_US apart.
 SHORT_RUN_US = HOUR_US
 SERIES_GAP_US = 3 * HOUR_US
 # The next failure of a series may come this many times later than the last one did.
-QUIET_FACTOR = 1.5
+OVERDUE_FACTOR = 1.5
 
 # The others are faults of the board or the network, after which a holder does not pause.
 OWN_FAILURES = (
     Cause.UNIT_SUCCEEDED,
     Cause.UNIT_FAILED,
-    Cause.START_QUEUED,
+    Cause.NEVER_STARTED,
     Cause.CHECK_FAILED,
     Cause.CHECK_NEVER_PASSED,
 )
-_NEVER_WORKED = (Cause.START_QUEUED, Cause.CHECK_NEVER_PASSED)
+_NEVER_WORKED = (Cause.NEVER_STARTED, Cause.CHECK_NEVER_PASSED)
 
 
 class FindingKind(Enum):
@@ -56,16 +56,44 @@ class Failure(NamedTuple):
     ran_us: int
 
 
+class _Series:
+    """Failures that belong together. At `overdue_us`, the next one should have come."""
+
+    def __init__(self) -> None:
+        self.last: Failure | None = None
+        self.count = 0
+        self.overdue_us = 0
+
+    def add(self, failure: Failure) -> None:
+        if self.last is not None and self._goes_on(self.last, failure):
+            self.count += 1
+            gap_us = failure.at_us - self.last.at_us
+        else:
+            self.count = 1
+            gap_us = failure.ran_us
+        self.last = failure
+        self.overdue_us = failure.at_us + round(OVERDUE_FACTOR * gap_us) + LONGEST_PAUSE_US
+
+    def _goes_on(self, last: Failure, failure: Failure) -> bool:
+        if failure.at_us - last.at_us > SERIES_GAP_US:
+            return False
+        return self.count > 1 or max(last.ran_us, failure.ran_us) < SHORT_RUN_US
+
+
 class Failures:
-    """What one holder remembers. `pause_us` is the pause after the last failure."""
+    """What one holder remembers. `pause_us` is the pause after the last failure.
+
+    Failures to start and failures of a service that has worked are counted apart. The first kind is
+    over as soon as a start succeeds. The second kind is over only after a long time without one.
+    """
 
     def __init__(self, name: str, board_name: str) -> None:
         self.pause_us = 0
         self._name = name
         self._board_name = board_name
-        self._last: Failure | None = None
-        self._series_count = 0
-        self._gap_us = 0
+        self._starts = _Series()
+        self._runs = _Series()
+        self._may_be_mended = False
 
     def add(self, failure: Failure) -> None:
         """Note a failure of the service itself."""
@@ -73,47 +101,59 @@ class Failures:
             self.pause_us = FIRST_PAUSE_US
         else:
             self.pause_us = min(2 * self.pause_us, LONGEST_PAUSE_US)
-        if self._last is not None and _is_series(self._last, failure):
-            self._series_count += 1
-            self._gap_us = failure.at_us - self._last.at_us
+        if failure.ran_us < STEADY_US or failure.outcome.cause in _NEVER_WORKED:
+            self._starts.add(failure)
         else:
-            self._series_count = 1
-            self._gap_us = failure.ran_us
-        self._last = failure
+            self._runs.add(failure)
+            self._may_be_mended = False
 
     def has_worked(self) -> None:
-        """Note that the service works here, or that the owner may have mended it.
-
-        This forgets failures to start, because the next try shows them again at once. A service
-        that fails later stays in the verdict until it has outlasted its usual time.
-        """
+        """Note that the service has started here."""
         self.pause_us = 0
-        last = self._last
-        if last is not None and (last.ran_us < STEADY_US or last.outcome.cause in _NEVER_WORKED):
-            self._last = None
+        self._starts = _Series()
 
-    def finding(self) -> Finding | None:
+    def may_be_mended(self) -> None:
+        """Note that the owner may have changed the service.
+
+        The next try shows at once whether it starts. A service that failed later stays in the
+        verdict until its next failure is overdue.
+        """
+        self.has_worked()
+        self._may_be_mended = True
+
+    def findings(self) -> list[Finding]:
         """Return what the owner should know. One failure of a service that has worked is normal."""
-        last = self._last
+        found = [self._of_starts(), self._of_runs()]
+        return [finding for finding in found if finding is not None]
+
+    def _of_starts(self) -> Finding | None:
+        last = self._starts.last
         if last is None:
             return None
         cause, reason = last.outcome
         if cause is Cause.CHECK_NEVER_PASSED:
             text = f"the check of {self._name} has never passed on {self._board_name} ({reason})"
             return Finding(FindingKind.CHECK, text, last.at_us + HOUR_US)
-        until_us = last.at_us + round(QUIET_FACTOR * self._gap_us) + LONGEST_PAUSE_US
-        if self._series_count > 1:
-            text = (
-                f"{self._name} fails again and again: {self._series_count} times on "
-                f"{self._board_name}, last after {shown_duration(last.ran_us)} ({reason})"
-            )
-            return Finding(FindingKind.FAILS, text, until_us)
-        if cause is Cause.START_QUEUED:
+        if self._starts.count > 1:
+            return self._again(self._starts, last, self._starts.overdue_us)
+        if cause is Cause.NEVER_STARTED:
             text = f"{self._name} did not start on {self._board_name} ({reason})"
-            return Finding(FindingKind.FAILS, text, until_us)
+            return Finding(FindingKind.FAILS, text, self._starts.overdue_us)
         return None
 
+    def _of_runs(self) -> Finding | None:
+        last = self._runs.last
+        if last is None or self._runs.count == 1:
+            return None
+        # Failures come at irregular times, and each end of a finding may be a message.
+        until_us = last.at_us + SERIES_GAP_US
+        if self._may_be_mended:
+            until_us = min(until_us, self._runs.overdue_us)
+        return self._again(self._runs, last, until_us)
 
-def _is_series(earlier: Failure, later: Failure) -> bool:
-    are_short = earlier.ran_us < SHORT_RUN_US and later.ran_us < SHORT_RUN_US
-    return are_short and later.at_us - earlier.at_us <= SERIES_GAP_US
+    def _again(self, series: _Series, last: Failure, until_us: int) -> Finding:
+        text = (
+            f"{self._name} fails again and again: {series.count} times on {self._board_name}, "
+            f"last after {shown_duration(last.ran_us)} ({last.outcome.reason})"
+        )
+        return Finding(FindingKind.FAILS, text, until_us)

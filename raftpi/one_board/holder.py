@@ -82,6 +82,7 @@ class Holder:
         self._failures = Failures(entry.name, board_name)
         self._is_told_to_stop = False
         self._queued_since_us: int | None = None
+        self._start_poll_us: int | None = None  # while the unit has not become active
         self._other_device: str | None = None
         self._since_us = now_us  # of this state, or of the last start of the service
         self._due_us = now_us  # the end of PAUSING or LEAVING
@@ -120,11 +121,13 @@ class Holder:
         self._retried_us = self._board.now_us()
         if self.state is State.PAUSING:
             self._due_us = self._retried_us
-        self._failures.has_worked()
+        self._failures.may_be_mended()
         if self._check is not None:
             self._check.begin_anew()
         if self.state is State.HOLDING:
-            self._since_us = self._last_start_us()
+            with suppress(RaftpiError, OSError):
+                self._since_us = self._last_start_us()
+            self._expect_start()
 
     # --- the states -------------------------------------------------------------------------
 
@@ -180,6 +183,7 @@ class Holder:
         if activation.phase is Phase.RUNNING:
             if before is Phase.WAITING_FOR_RENEWAL:
                 self._note_start()
+            self._follow_start()
             self._note_other_device()
             if outcome := self._reason_to_give_way():
                 activation.stop(outcome)
@@ -214,6 +218,9 @@ class Holder:
         self._other_device = None
         if self._board.unit is not None:
             self._check = None
+        was_starting = self._start_poll_us is not None and self._activation.ran_us >= STEADY_US
+        if outcome.cause is Cause.UNIT_FAILED and was_starting:
+            outcome = outcome._replace(cause=Cause.NEVER_STARTED)
         if outcome.cause in OWN_FAILURES:
             self._failed_us = self._board.now_us()
             self._failures.add(Failure(outcome, self._failed_us, self._activation.ran_us))
@@ -245,8 +252,24 @@ class Holder:
         self._tell(HOLDS)
         self._since_us = self._board.now_us()
         self._queued_since_us = None
+        self._expect_start()
         if self._board.unit is not None and self._board.check is not None:
             self._check = Check(self._board.check, self._since_us + PERIOD_US, self._is_starting)
+
+    def _expect_start(self) -> None:
+        if self._board.unit is not None:
+            self._start_poll_us = self._since_us + SLOW_POLL_US
+
+    def _follow_start(self) -> None:
+        """Note when the unit becomes active. A unit of the type oneshot may never do that."""
+        now_us = self._board.now_us()
+        if self._board.unit is None or self._start_poll_us is None or now_us < self._start_poll_us:
+            return
+        self._start_poll_us = now_us + SLOW_POLL_US
+        is_late = now_us - self._since_us >= in_us(timing.longest_start_s(self._entry))
+        with suppress(RaftpiError, OSError):
+            if is_late or self._board.unit.is_active():
+                self._start_poll_us = None
 
     def _note_other_device(self) -> None:
         device = None if self._board.address is None else self._board.address.other_device
@@ -261,7 +284,7 @@ class Holder:
             return Outcome(Cause.NO_LINK, self._no_link())
         if self._has_waited_too_long():
             reason = f"its start has waited {self._entry.start_s:g} s for another unit"
-            return Outcome(Cause.START_QUEUED, f"{reason}; see `systemctl list-jobs`")
+            return Outcome(Cause.NEVER_STARTED, f"{reason}; see `systemctl list-jobs`")
         if self._check is not None and self._check.failure is not None:
             if self._check.has_passed or self._board.unit is None:
                 return Outcome(Cause.CHECK_FAILED, self._check.failure)
@@ -284,15 +307,17 @@ class Holder:
         return self._board.now_us() - self._queued_since_us >= in_us(self._entry.start_s)
 
     def _is_starting(self) -> bool:
-        return self._board.now_us() - self._last_start_us() < in_us(self._entry.start_s)
+        try:
+            return self._board.now_us() - self._last_start_us() < in_us(self._entry.start_s)
+        except (RaftpiError, OSError):
+            return True  # systemd is asked again after the next check
 
     def _last_start_us(self) -> int:
         """Return when the service was last started, restarted or reloaded."""
-        if self._board.unit is not None:
-            with suppress(RaftpiError, OSError):
-                # A start that waits for other units has not changed the unit yet.
-                return max(self._since_us, self._board.unit.changed_us())
-        return self._since_us
+        if self._board.unit is None:
+            return self._since_us
+        # A start that waits for other units has not changed the unit yet.
+        return max(self._since_us, self._board.unit.changed_us())
 
     # --- the link ---------------------------------------------------------------------------
 
@@ -316,24 +341,26 @@ class Holder:
 
     def _settled_us(self) -> int:
         """Return from when on this board knows whether the service works, or FOREVER_US."""
-        if self._failed_us >= self._retried_us and self._failures.finding() is not None:
+        if self._failed_us >= self._retried_us and self._has_finding():
             return self._failed_us
         return self._steady_us()
+
+    def _has_finding(self) -> bool:
+        return any(self._failed_us < finding.until_us for finding in self._failures.findings())
 
     def _steady_us(self) -> int:
         """Return from when on the present state counts as lasting, or FOREVER_US."""
         if self._check is not None and not (self._check.has_passed or self._check.failure):
             return FOREVER_US
-        is_running = self._activation.phase is Phase.RUNNING and self._queued_since_us is None
+        has_started = self._queued_since_us is None and self._start_poll_us is None
+        is_running = self._activation.phase is Phase.RUNNING and has_started
         if self.state is State.PAUSING or (self.state is State.HOLDING and not is_running):
             return FOREVER_US
         return self._since_us + STEADY_US
 
     def _findings(self) -> list[Finding]:
         name = self._entry.name
-        findings = []
-        if finding := self._failures.finding():
-            findings.append(finding)
+        findings = self._failures.findings()
         if self._board.unit is None and self._check is not None and self._check.failure:
             how = "fails" if self._check.has_passed else "has never passed"
             text = f"the check of {name} {how} on {self._board_name} ({self._check.failure})"

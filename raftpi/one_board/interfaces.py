@@ -41,6 +41,9 @@ class Unit(Protocol):
     def is_queued(self) -> bool:
         """Return whether its start waits for other units. This is cheap while it runs."""
 
+    def is_active(self) -> bool:
+        """Return whether the unit has finished its start."""
+
     def changed_us(self) -> int:
         """Return when the unit was last started, restarted or reloaded."""
 

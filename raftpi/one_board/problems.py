@@ -22,7 +22,8 @@ OVERDUE_S = 5400
 SECOND_LOOK_S = 8.0
 _REMEDIES = {
     FindingKind.FAILS: (
-        "see `journalctl -u {name} -u raftpi-holder@{name}` there. Mend it, and run `make boards`"
+        "see `journalctl -u {name} -u raftpi-holder@{name}` there. Mend it, and run `make boards`. "
+        "Failures long after a start stay named for up to three hours"
     ),
     FindingKind.CHECK: (
         "see `journalctl -u raftpi-holder@{name}` there. Mend the service, or its check in "
@@ -52,14 +53,17 @@ def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
     return found
 
 
-def _of_holder(config: Config, name: str) -> Iterator[Problem]:
+def _of_holder(config: Config, name: str) -> list[Problem]:
+    """Return the first finding of each kind that still lasts."""
     record = read_record(record_path(config, name))
     if record is None:
-        return
-    for finding in record.findings:
-        if clock.now_us() < finding.until_us:
-            remedy = _REMEDIES[finding.kind].format(name=name)
-            yield Problem(f"{finding.kind.value}:{name}", finding.reason, remedy)
+        return []
+    problems: dict[FindingKind, Problem] = {}
+    for kind, reason, until_us in record.findings:
+        if clock.now_us() < until_us and kind not in problems:
+            remedy = _REMEDIES[kind].format(name=name)
+            problems[kind] = Problem(f"{kind.value}:{name}", reason, remedy)
+    return list(problems.values())
 
 
 def _lasting(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> list[Problem]:

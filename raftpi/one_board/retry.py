@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from raftpi.config.file import Config
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.record import read_record, record_path
-from raftpi.one_board.timing import in_us
+from raftpi.one_board.timing import in_us, longest_start_s
 from raftpi.one_board.units import Units, systemctl
 from raftpi.system import clock
 
@@ -29,7 +29,7 @@ def retry_and_wait(entries: Sequence[Entry], config: Config) -> None:
     holders = [Units(entry.name).holder for entry in services]
     systemctl("reload", *holders, may_fail=True)
     for entry in services:
-        until_us = began_us + in_us(entry.start_s + FURTHER_S)
+        until_us = began_us + in_us(longest_start_s(entry) + FURTHER_S)
         while clock.now_us() < until_us and not _is_settled(config, entry, began_us):
             time.sleep(POLL_S)
 

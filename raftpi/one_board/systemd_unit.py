@@ -5,11 +5,21 @@ import subprocess
 import time
 
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import Units, is_stopped, properties, systemctl, unit_obstacle
+from raftpi.one_board.units import (
+    Units,
+    is_stopped,
+    parse_properties,
+    properties,
+    systemctl,
+    unit_obstacle,
+)
 from raftpi.system import clock
 
 # systemd keeps such a link for the journal while a unit runs. It only saves a call of systemctl.
 INVOCATION_LINK = "/run/systemd/units/invocation:"
+# While the unit runs, the holder must go on extending its timer and the address. systemd does not
+# answer during a daemon-reload.
+ANSWER_S = 1.5
 
 
 class SystemdUnit:
@@ -34,11 +44,14 @@ class SystemdUnit:
     def is_queued(self) -> bool:
         if os.path.lexists(f"{INVOCATION_LINK}{self._unit}"):
             return False
-        state, job = properties(self._unit, "ActiveState", "Job")
+        state, job = self._ask_briefly("ActiveState", "Job")
         return state in ("inactive", "failed") and _is_job(job)
 
+    def is_active(self) -> bool:
+        return self._ask_briefly("ActiveState") in (["active"], ["reloading"])
+
     def changed_us(self) -> int:
-        (changed_us,) = properties(self._unit, "StateChangeTimestampMonotonic")
+        (changed_us,) = self._ask_briefly("StateChangeTimestampMonotonic")
         systemd_now_us = time.monotonic_ns() // 1000  # noqa: TID251  # the clock of systemd
         return clock.now_us() - (systemd_now_us - int(changed_us or 0))
 
@@ -73,6 +86,11 @@ class SystemdUnit:
 
     def is_stopped(self) -> bool:
         return is_stopped(self._own.fence) and is_stopped(self._unit)
+
+    def _ask_briefly(self, *names: str) -> list[str]:
+        output = systemctl("show", f"--property={','.join(names)}", self._unit, limit_s=ANSWER_S)
+        found = parse_properties(output)
+        return [found.get(name, "") for name in names]
 
 
 def _is_idle(unit: str) -> bool:

@@ -20,6 +20,8 @@ TTL_PER_RESERVE = 2.5
 TTL_BASE_S = 8.0
 SHORT_RENEWAL_S = 1.25
 LONG_RENEWAL_S = 2.0
+# A little more than systemd's DefaultTimeoutStartSec=.
+SYSTEMD_START_S = 100.0
 
 
 class Network(NamedTuple):
@@ -75,6 +77,11 @@ def renewal_s(entry: Entry, timing_name: str) -> float:
         return SHORT_RENEWAL_S
     network = NETWORKS.get(timing_name)
     return LONG_RENEWAL_S if network is None else network.renewal_s
+
+
+def longest_start_s(entry: Entry) -> float:
+    """Return after how long a unit that is still activating counts as running."""
+    return max(entry.start_s, SYSTEMD_START_S)
 
 
 def in_us(time_s: float) -> int:

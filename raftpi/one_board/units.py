@@ -193,9 +193,14 @@ def _head(entry: Entry) -> str:
     return f"# Written by `raftpi one-board apply`, for the settings {checksum:08x}.\n"
 
 
-def systemctl(*words: str, may_fail: bool = False) -> str:
+def systemctl(*words: str, may_fail: bool = False, limit_s: float | None = None) -> str:
     """Run systemctl, and return its output. Raises RaftpiError and OSError."""
-    done = subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False)
+    try:
+        done = subprocess.run(
+            ["systemctl", *words], capture_output=True, text=True, check=False, timeout=limit_s
+        )
+    except subprocess.TimeoutExpired as error:
+        raise RaftpiError(f"`systemctl {' '.join(words)}` has not answered in time") from error
     if done.returncode and not may_fail:
         raise RaftpiError(f"`systemctl {' '.join(words)}` has failed: {done.stderr.strip()}")
     return done.stdout

@@ -77,6 +77,9 @@ class UnitModel:
         self._board.before_call()
         return self._state == "queued"
 
+    def is_active(self):
+        return self.is_serving()
+
     def changed_us(self):
         return self._changed_us
 

@@ -25,9 +25,12 @@ def after(*runs):
 
 
 @pytest.mark.parametrize("board_count", [1, 3, 7])
-def test_a_failure_every_twenty_minutes_is_named_until_the_next_is_overdue(board_count):
+def test_a_failure_every_twenty_minutes_is_named_until_the_next_one(board_count):
     gap = 20 * board_count
-    finding = after((20, 20), (20 + gap, 20)).finding()
+    failures = after((20, 20), (20 + gap, 20))
+    assert failures.findings()[0].until_us == (20 + gap + 180) * MINUTE_US
+    failures.may_be_mended()
+    (finding,) = failures.findings()
     assert finding.reason == (
         "heater fails again and again: 2 times on pi1, last after 20 min "
         "(its unit has failed with exit code 1)"
@@ -39,17 +42,25 @@ def test_a_failure_every_twenty_minutes_is_named_until_the_next_is_overdue(board
     "runs", [[(5, 5)], [(9000, 9000), (9010, 10)], [(5, 5), (600, 5)], [(90, 90), (180, 90)]]
 )
 def test_rare_failures_are_not_named(runs):
-    assert after(*runs).finding() is None
+    assert after(*runs).findings() == []
+
+
+def test_a_named_service_stays_named_after_a_longer_run_and_after_failed_starts():
+    failures = after((20, 20), (40, 20), (130, 90), (130.1, 0.02), (130.3, 0.02))
+    failures.has_worked()
+    (finding,) = failures.findings()
+    assert "3 times" in finding.reason
+    assert finding.until_us == (130 + 180) * MINUTE_US
 
 
 def test_a_mend_ends_only_what_the_next_try_would_show_again():
     quick = after((1, 0.02), (1.1, 0.02))
     slow = after((20, 20), (80, 20))
     assert (quick.pause_us, slow.pause_us) == (10 * SECOND_US, 5 * SECOND_US)
-    quick.has_worked()
-    slow.has_worked()
-    assert quick.finding() is None
-    assert slow.finding() is not None
+    quick.may_be_mended()
+    slow.may_be_mended()
+    assert quick.findings() == []
+    assert slow.findings()
 
 
 @pytest.fixture

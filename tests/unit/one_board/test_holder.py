@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from raftpi.errors import RaftpiError
-from raftpi.one_board import timing
+from raftpi.one_board import retry, timing
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.failures import FindingKind
 from tests.unit.one_board.rig import Rig
@@ -192,17 +192,18 @@ def test_make_boards_does_not_wait_for_a_service_that_works():
         ({"fails_after_s": 0.1}, FindingKind.FAILS, "broker fails again and again: 2 times"),
         ({"passes_check": False}, FindingKind.CHECK, "has never passed on pi"),
         ({"queued_s": None}, FindingKind.FAILS, "has waited 60 s for another unit"),
+        ({"start_takes_s": 999, "fails_after_s": 90}, FindingKind.FAILS, "did not start on pi"),
     ],
 )
 def test_make_boards_learns_that_it_has_broken_a_service(fault, kind, said):
-    rig = rig_with(BROKER)
+    rig = rig_with(BROKER if "passes_check" in fault else BROKER._replace(check=""))
     holder = rig.settle()
     rig.run(15)
     change(rig, **fault)
     if "passes_check" not in fault:
         holder.unit.crash()
         rig.run(3)
-    rig.verify(BROKER.start_s + 30)
+    rig.verify(timing.longest_start_s(BROKER) + retry.FURTHER_S)
     assert any(said in reason for reason in reasons(rig, kind))
 
 
