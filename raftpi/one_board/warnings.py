@@ -6,6 +6,7 @@ from raftpi.errors import RaftpiError
 from raftpi.one_board.containers import container_warning
 from raftpi.one_board.dependents import dependent_warnings
 from raftpi.one_board.entries import Entry
+from raftpi.one_board.units import properties
 
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
@@ -17,8 +18,19 @@ def entry_warnings(entries: Sequence[Entry]) -> list[str]:
         try:
             if warning := container_warning(entry.unit):
                 warnings.append(warning)
+            if warning := _cannot_be_disabled(entry.unit):
+                warnings.append(warning)
             if not entry.calendar:
                 warnings += dependent_warnings(entry.unit)
         except (RaftpiError, OSError) as error:
             warnings.append(f"{entry.unit} could not be examined: {error}")
     return warnings
+
+
+def _cannot_be_disabled(unit: str) -> str | None:
+    """Return a warning for a Quadlet that each boot would start without its guard."""
+    state, source, wanted_by = properties(unit, "UnitFileState", "SourcePath", "WantedBy")
+    is_started_at_boot = any(name.endswith(".target") for name in wanted_by.split())
+    if state != "generated" or not source.endswith(".container") or not is_started_at_boot:
+        return None
+    return f"{unit} would start on all boards if you drop its entry. Delete [Install] in {source}"

@@ -348,3 +348,11 @@ def test_an_entry_that_does_not_fit_changes_nothing(board, monkeypatch, text, sa
     with pytest.raises(ConfigurationError, match=said):
         board.apply(text)
     assert not board.files()
+
+
+@pytest.mark.parametrize("wanted_by", ["", "multi-user.target"])
+def test_a_quadlet_that_a_drop_could_not_disable_gets_a_warning(board, wanted_by):
+    source = "/etc/containers/systemd/heater.container"
+    board.shown[HEATER] |= {"UnitFileState": "generated", "SourcePath": source}
+    board.shown[HEATER]["WantedBy"] = wanted_by
+    assert (f"Delete [Install] in {source}" in board.apply("[heater]").err) == bool(wanted_by)
