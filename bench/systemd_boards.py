@@ -49,7 +49,7 @@ class Machine:
     """A container with the files in `root`. `words` are more arguments of systemd-nspawn."""
 
     def __init__(self, root: Path, prefix: list[str], words: list[str]) -> None:
-        name = f"raftpi-bench-{uuid.uuid4().hex[:12]}"
+        name = f"raftpi-nspawn-{uuid.uuid4().hex[:12]}"
         self._groups = [mount / name for mount in _cgroup_mounts()]
         self._console = root.with_suffix(".console")
         self._command = [
