@@ -8,7 +8,7 @@ import subprocess
 from contextlib import suppress
 
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import CHECKSUM_COMMAND, Units, is_stopped
+from raftpi.one_board.units import CHECKSUM_COMMAND, Units, is_stopped, load_failure
 
 
 def runs_old_unit(entry: Entry) -> bool:
@@ -18,6 +18,8 @@ def runs_old_unit(entry: Entry) -> bool:
     """
     own = Units(entry.name)
     if not entry.unit or is_stopped(own.fence) or is_stopped(entry.unit):
+        return False
+    if load_failure(entry.unit):  # it could not start again, and `apply` warns of that
         return False
     try:
         at_start = own.checksum.read_bytes()

@@ -7,7 +7,7 @@ from raftpi.config.file import Config
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.record import read_record, record_path
 from raftpi.one_board.timing import in_us, longest_start_s
-from raftpi.one_board.units import Units, systemctl
+from raftpi.one_board.units import Units, properties, systemctl
 from raftpi.system import clock
 
 POLL_S = 0.1
@@ -32,6 +32,20 @@ def retry_and_wait(entries: Sequence[Entry], config: Config) -> None:
         until_us = began_us + in_us(longest_start_s(entry) + FURTHER_S)
         while clock.now_us() < until_us and not _is_settled(config, entry, began_us):
             time.sleep(POLL_S)
+
+
+def results(entries: Sequence[Entry], config: Config) -> list[str]:
+    """Return what each holder of a service does, and what it has found. Raises RaftpiError."""
+    lines = []
+    for entry in entries:
+        record = read_record(record_path(config, entry.name))
+        if record is None:
+            continue
+        (status,) = properties(Units(entry.name).holder, "StatusText")
+        lines.append(f"{entry.name} {status}")
+        now_us = clock.now_us()
+        lines += [finding.reason for finding in record.findings if now_us < finding.until_us]
+    return lines
 
 
 def _is_settled(config: Config, entry: Entry, began_us: int) -> bool:

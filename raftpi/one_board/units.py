@@ -19,6 +19,13 @@ CHECKSUM_COMMAND = (
     "(systemctl show --property=NeedDaemonReload {unit}; systemctl cat {unit}) | cksum"
 )
 
+_LOAD_FAILURES = {
+    "not-found": "is not installed",
+    "masked": "is masked",
+    "bad-setting": "has a bad setting",
+    "error": "cannot be loaded",
+}
+
 _GUARD = """\
 [Unit]
 # Nothing starts this unit on a standby, and nobody gets an error for trying.
@@ -225,6 +232,12 @@ def is_stopped(unit: str) -> bool:
     """Return whether a unit has stopped, and no process of it is left."""
     state, group = properties(unit, "ActiveState", "ControlGroup")
     return state in ("inactive", "failed") and not group
+
+
+def load_failure(unit: str) -> str | None:
+    """Return why systemd could not start a unit at all. Raises what `systemctl` does."""
+    (state,) = properties(unit, "LoadState")
+    return _LOAD_FAILURES.get(state)
 
 
 def unit_obstacle(unit: str) -> str | None:

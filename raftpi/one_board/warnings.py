@@ -6,7 +6,7 @@ from raftpi.errors import RaftpiError
 from raftpi.one_board.containers import container_warning
 from raftpi.one_board.dependents import dependent_warnings
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import properties
+from raftpi.one_board.units import load_failure, properties
 
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
@@ -24,6 +24,23 @@ def entry_warnings(entries: Sequence[Entry]) -> list[str]:
                 warnings += dependent_warnings(entry.unit)
         except (RaftpiError, OSError) as error:
             warnings.append(f"{entry.unit} could not be examined: {error}")
+    return warnings
+
+
+def unusable_unit_warnings(entries: Sequence[Entry], board: str) -> list[str]:
+    """Return a warning for each unit that this board could not start, though it may still run.
+
+    Raises RaftpiError and OSError.
+    """
+    warnings = []
+    for entry in entries:
+        if not (entry.unit and entry.is_for(board)):
+            continue
+        failure = load_failure(entry.unit)
+        if failure is not None:
+            warnings.append(
+                f"{entry.unit} {failure}, so it cannot start; see `systemctl status {entry.name}`"
+            )
     return warnings
 
 

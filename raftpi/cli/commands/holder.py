@@ -74,7 +74,11 @@ def verify(arguments: Namespace) -> int:
     need_root()
     path = Path(arguments.config).with_name(FILE_NAME)
     if path.exists():
-        retry.retry_and_wait(read_entries(path), load_config(arguments.config))
+        entries = read_entries(path)
+        config = load_config(arguments.config)
+        retry.retry_and_wait(entries, config)
+        for line in retry.results(entries, config):
+            print_line(line)
     return 0
 
 

@@ -15,7 +15,7 @@ from raftpi.errors import Refused, UsageError
 from raftpi.one_board import FILE_NAME, installation
 from raftpi.one_board.entries import read_entries
 from raftpi.one_board.installation import Change, Kind
-from raftpi.one_board.warnings import entry_warnings
+from raftpi.one_board.warnings import entry_warnings, unusable_unit_warnings
 from raftpi.system.durable_file import replace_file
 
 INSTALLED = Path(DEFAULT_PATH).with_name(FILE_NAME)
@@ -54,6 +54,8 @@ def apply(arguments: Namespace) -> int:
         if not arguments.dry_run:
             change.make()
     warnings = entry_warnings(entries)
+    if arguments.until != "guards":  # the programs are installed after the guards
+        warnings += unusable_unit_warnings(entries, board)
     if arguments.json:
         print_json({"changes": changes, "warnings": warnings})
     else:

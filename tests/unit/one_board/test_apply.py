@@ -356,3 +356,15 @@ def test_a_quadlet_that_a_drop_could_not_disable_gets_a_warning(board, wanted_by
     board.shown[HEATER] |= {"UnitFileState": "generated", "SourcePath": source}
     board.shown[HEATER]["WantedBy"] = wanted_by
     assert (f"Delete [Install] in {source}" in board.apply("[heater]").err) == bool(wanted_by)
+
+
+@pytest.mark.parametrize("state", ["not-found", "masked", "bad-setting"])
+def test_a_unit_that_could_not_start_again_is_named_and_not_restarted(board, state):
+    assert board.apply("[heater]").err == ""
+    board.start_holder()
+    board.hold()
+    board.checksum = b"edited"
+    board.shown[HEATER]["LoadState"] = state
+    assert "so it cannot start" in board.apply("[heater]").err
+    assert board.ended() == []
+    assert board.apply("[heater]", "--until", "guards").err == ""

@@ -105,3 +105,10 @@ def test_verify_reloads_only_holders_with_a_record_and_waits_for_their_answer(co
     retry.retry_and_wait([Entry("heater"), Entry("of-an-older-release")], config)
     assert calls == [("reload", "raftpi-holder@heater.service")]
     assert answers == []
+
+
+def test_verify_prints_the_state_and_what_still_lasts(config, monkeypatch):
+    monkeypatch.setattr(retry, "properties", lambda *_: ["runs here"])
+    findings = (Finding(FindingKind.FAILS, "over", 0), Finding(FindingKind.CHECK, "lasts", 1 << 62))
+    write_record(record_path(config, "heater"), Record(0, 0, findings))
+    assert retry.results([Entry("heater"), Entry("job")], config) == ["heater runs here", "lasts"]
