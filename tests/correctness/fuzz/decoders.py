@@ -44,6 +44,7 @@ from raftpi.kv import snapshot_format, validation
 from raftpi.local_cluster.files import read_record
 from raftpi.node.snapshots import BlockReader, framed
 from raftpi.one_board.entries import parse_entries
+from raftpi.one_board.units import parse_properties
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.storage import snapshots, wal_format
 from raftpi.storage.damage import DamageFound
@@ -356,6 +357,7 @@ DECODERS: dict[str, Decoder] = {
     "text-command": _text(text_commands.parse_text_command, (UsageError,), *_COMMANDS),
     "demo-command": _text(parse_line, (UsageError,), *_COMMANDS, "kill 2", "restart all"),
     "duration": _text(parse_duration_s, (UsageError,), "30", "1.5s", "500ms", "1h 2m"),
+    "systemd-properties": _text(parse_properties, (), "Id=a.service\nJob=\nText=a=b\n"),
     "systemd-span": _text(parse_span_s, (), "1min 30s", "0", "infinity"),
     "boards": _text(
         lambda text: plan.parse_boards(text, {"pi1": 1, "pi2": 2}),

@@ -110,6 +110,8 @@ def run_role(
     return " ".join((done.stdout + done.stderr).split()), calls.splitlines()
 
 
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
 def test_an_unchanged_run_warns_once_and_verifies_on_all_boards_at_once(
     ansible: Run, tmp_path: Path
 ) -> None:
@@ -128,6 +130,8 @@ def test_an_unchanged_run_warns_once_and_verifies_on_all_boards_at_once(
     ]
 
 
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
 def test_release_0_5_0_gets_no_option_or_command_that_it_lacks(
     ansible: Run, tmp_path: Path
 ) -> None:
@@ -138,6 +142,8 @@ def test_release_0_5_0_gets_no_option_or_command_that_it_lacks(
     assert calls == ["apply --dry-run", "apply --until guards", "apply --until standbys", "apply"]
 
 
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
 def test_a_drop_is_refused_while_a_board_is_missing(ansible: Run, tmp_path: Path) -> None:
     output, calls = run_role(
         ansible, tmp_path, printed(Kind.DROP), "", "--limit=pi2", raftpi_drop_entries=True
@@ -146,6 +152,8 @@ def test_a_drop_is_refused_while_a_board_is_missing(ansible: Run, tmp_path: Path
     assert calls == ["apply --drop --json --dry-run"]
 
 
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
 def test_check_mode_only_compares_and_warns(ansible: Run, tmp_path: Path) -> None:
     preview = printed(Kind.INSTALL, warnings=("the sensor stops",))
     output, calls = run_role(ansible, tmp_path, preview, "", "--check")
