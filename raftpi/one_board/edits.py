@@ -7,8 +7,16 @@ anew at each reload, and a restart without a reload runs the old unit again.
 import subprocess
 from contextlib import suppress
 
+from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import CHECKSUM_COMMAND, Units, is_stopped, load_failure
+from raftpi.one_board.units import (
+    CHECKSUM_COMMAND,
+    Units,
+    is_stopped,
+    load_failure,
+    properties,
+    systemctl,
+)
 
 
 def runs_old_unit(entry: Entry) -> bool:
@@ -29,18 +37,17 @@ def runs_old_unit(entry: Entry) -> bool:
 
 
 def restart(entry: Entry) -> None:
-    """Restart the service if it still runs, while its holder keeps the lock. Raises OSError.
+    """Restart the service if it still runs, while its holder keeps the lock.
 
-    If the start fails or takes too long, the holder deals with it and reports it.
+    If the start fails or takes too long, the holder deals with it and reports it. Raises
+    RaftpiError and OSError.
     """
     checksum = _checksum(entry.unit)
-    with suppress(subprocess.TimeoutExpired):
-        subprocess.run(
-            ["systemctl", "try-restart", entry.unit],
-            capture_output=True,
-            check=False,
-            timeout=entry.stop_s + entry.start_s,
-        )
+    with suppress(RaftpiError):  # the restart goes on after the time limit
+        systemctl("try-restart", entry.unit, may_fail=True, limit_s=entry.stop_s)
+    # The unit's own time to stop may be much longer than stop_s, or have no end.
+    if properties(entry.unit, "ActiveState") == ["deactivating"]:
+        systemctl("kill", "--signal=KILL", entry.unit, may_fail=True)
     with suppress(FileNotFoundError):  # the directory ends with the holder
         Units(entry.name).checksum.write_bytes(checksum)
 

@@ -368,3 +368,13 @@ def test_a_unit_that_could_not_start_again_is_named_and_not_restarted(board, sta
     assert "so it cannot start" in board.apply("[heater]").err
     assert board.ended() == []
     assert board.apply("[heater]", "--until", "guards").err == ""
+
+
+def test_an_edited_unit_that_does_not_stop_in_time_is_killed(board):
+    board.apply("[heater]")
+    board.start_holder()
+    board.hold()
+    board.checksum = b"edited"
+    board.shown[HEATER]["ActiveState"] = "deactivating"
+    board.apply("[heater]")
+    assert board.ended() == [("try-restart", HEATER), ("kill", HEATER)]
