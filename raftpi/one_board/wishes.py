@@ -1,0 +1,115 @@
+"""What the owner wishes for an entry, as keys below `one-board/NAME/` (docs/FORMAT.md).
+
+These keys are only data. They can keep a board from starting a service, but never let one run
+without the lock. This module has no clock.
+"""
+
+import json
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, NamedTuple
+
+from raftpi.errors import RaftpiError
+from raftpi.one_board import PREFIX
+
+if TYPE_CHECKING:
+    from raftpi.client import Client, Entry
+
+WISH = "wish"
+MOVE = "move"
+RETURNS = "returns"
+
+
+class StoppedByOwner(RaftpiError):
+    """The owner has stopped a job while it ran."""
+
+
+class Move(NamedTuple):
+    """A service is to go to `board`. `is_accepted`: that board has said that it is a standby."""
+
+    board: str
+    is_accepted: bool
+    revision: int = 0
+
+    def text(self) -> str:
+        """Return the value of its key."""
+        return json.dumps({"board": self.board, "is_accepted": self.is_accepted})
+
+
+class Wishes(NamedTuple):
+    """All keys of one entry.
+
+    `revision` is that of the last stop or start, or 0. `return_count` says how often the service
+    has lately returned to its preferred board.
+    """
+
+    is_stopped: bool = False
+    revision: int = 0
+    move: Move | None = None
+    return_count: int = 0
+
+
+def key_of(name: str, part: str = "") -> str:
+    """Return one of the keys of an entry, or the prefix of all."""
+    return f"{PREFIX}{name}/{part}"
+
+
+def wish_text(*, is_stopped: bool) -> str:
+    """Return the value of the key WISH."""
+    return json.dumps({"is_stopped": is_stopped})
+
+
+def returns_text(count: int) -> str:
+    """Return the value of the key RETURNS."""
+    return json.dumps({"count": count})
+
+
+def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
+    """Return what these keys say of an entry.
+
+    A wish that cannot be read counts as a stop, since somebody may have typed one by hand.
+    """
+    found = {key.key: key for key in keys}
+    wishes = Wishes()
+    if wish := found.get(key_of(name, WISH).encode()):
+        is_started = _fields(wish).get("is_stopped") is False
+        wishes = wishes._replace(is_stopped=not is_started, revision=wish.revision)
+    if move := found.get(key_of(name, MOVE).encode()):
+        fields = _fields(move)
+        is_accepted = fields.get("is_accepted") is True
+        wishes = wishes._replace(move=Move(str(fields.get("board")), is_accepted, move.revision))
+    if returns := found.get(key_of(name, RETURNS).encode()):
+        count = _fields(returns).get("count")
+        if isinstance(count, int) and count > 0:
+            wishes = wishes._replace(return_count=count)
+    return wishes
+
+
+def read_wishes(client: "Client", name: str) -> Wishes:
+    """Return the wishes for an entry, by a linearizable read. Raises the client's errors."""
+    return wishes_in(client.list(key_of(name)), name)
+
+
+def is_stopped(client: "Client", name: str) -> bool:
+    """Return whether the owner has stopped an entry. Raises the client's errors."""
+    wish = client.get(key_of(name, WISH))
+    return wish is not None and wishes_in([wish], name).is_stopped
+
+
+def stopped_names(client: "Client") -> list[str]:
+    """Return the entries that the owner has stopped. Raises the client's errors."""
+    suffix = f"/{WISH}".encode()
+    names = []
+    for key in client.list(PREFIX):
+        if key.key.endswith(suffix):
+            name = key.key[len(PREFIX) : -len(suffix)].decode(errors="replace")
+            if wishes_in([key], name).is_stopped:
+                names.append(name)
+    return names
+
+
+def _fields(key: "Entry") -> dict[str, object]:
+    try:
+        value = json.loads(key.value)
+    except (ValueError, RecursionError):
+        return {}
+    return value if isinstance(value, dict) else {}
