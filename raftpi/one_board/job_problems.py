@@ -1,0 +1,38 @@
+"""What is wrong with a job, for the regular check of a board."""
+
+from collections.abc import Iterator
+
+from raftpi.client import Client
+from raftpi.errors import Refused, UsageError
+from raftpi.health.problem import Problem
+from raftpi.one_board import PREFIX, calendar
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.job import last_run
+from raftpi.system import clock
+
+# Daylight saving skips an hour, and the timer of a job looks every 15 minutes.
+OVERDUE_S = 5400
+
+
+def job_problems(
+    client: Client, entry: Entry, remedy: str, *, is_running: bool
+) -> Iterator[Problem]:
+    """Yield the problem of a job, if it has one. Raises the client's errors."""
+    name = entry.name
+    try:
+        run = last_run(client, PREFIX + name, entry.calendar)
+    except (Refused, UsageError) as error:
+        yield Problem(f"job_failed:{name}", f"the job {name} cannot run", str(error))
+        return
+    if run is None:
+        if clock.now_us() > calendar.CLOCK_WAIT_US:
+            remedy = f"the boards try every 15 minutes; {remedy}"
+            yield Problem(f"job_overdue:{name}", f"no board has scheduled the job {name}", remedy)
+    elif run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
+        why = ", but its last run has not ended" * is_running
+        yield Problem(f"job_overdue:{name}", f"the job {name} was due at {run.next}{why}", remedy)
+    elif run.attempt_count and not (run.is_done or is_running):
+        remedy = (
+            f"see `journalctl -u {name}` there. Then run `sudo raftpi one-board trigger {name}`"
+        )
+        yield Problem(f"job_failed:{name}", f"the job {name} has failed on {run.board}", remedy)
