@@ -21,7 +21,10 @@ LONGEST_TIME_S = 3600
 
 
 class Entry(NamedTuple):
-    """`unit` is "" for an address alone. Without `boards`, every member may have the entry."""
+    """`unit` is "" for an address alone. Without `boards`, every member may have the entry.
+
+    `prefer` is the board to which a service or an address returns.
+    """
 
     name: str
     unit: str = ""
@@ -31,6 +34,7 @@ class Entry(NamedTuple):
     boards: tuple[str, ...] = ()
     start_s: float = 60.0
     stop_s: float = 10.0
+    prefer: str | None = None
 
     def is_for(self, board: str) -> bool:
         """Return whether the member with this name may have the entry."""
@@ -76,6 +80,11 @@ def check_boards(entries: Sequence[Entry], members: Sequence[str]) -> None:
                 f"the entry {entry.name!r}: there is no board {unknown[0]!r}, "
                 f"only {', '.join(members)}"
             )
+        if entry.prefer is not None and entry.prefer not in members:
+            raise ConfigurationError(
+                f"the entry {entry.name!r}: there is no board {entry.prefer!r}, "
+                f"only {', '.join(members)}. Change or delete `prefer`"
+            )
 
 
 def _entry(name: str, settings: object) -> Entry:
@@ -100,6 +109,13 @@ def _entry(name: str, settings: object) -> Entry:
         raise ValueError("without a unit it needs an address, and has no calendar or times")
     if entry.calendar and values.keys() & {"address", "check", "start_s"}:
         raise ValueError("with a calendar it is a job, which has no address, check or start_s")
+    if entry.prefer is not None:
+        if entry.calendar:
+            raise ValueError("a job has no `prefer`. To limit it to some boards, use `boards`")
+        if not entry.is_for(entry.prefer):
+            raise ValueError(
+                f"prefer: {entry.prefer} is not among its boards, {', '.join(entry.boards)}"
+            )
     return entry
 
 
@@ -134,6 +150,21 @@ def _boards(value: object) -> tuple[str, ...]:
     return tuple(sorted(set(map(str, names))))
 
 
+def _board(value: object) -> str:
+    if not isinstance(value, str) or not re.fullmatch(r"[^\s,]+", value.strip()):
+        raise ValueError("name one board, like pi1")
+    return value.strip()
+
+
+def _calendar(value: object) -> str:
+    if isinstance(value, list):
+        raise ValueError(  # noqa: TRY004
+            'a job has one calendar, not a list. Write "06,18:30" for 06:30 and 18:30. '
+            "Times with different minutes need a job each"
+        )
+    return " ".join(_text(value).split())
+
+
 def _seconds(value: object) -> float:
     if not 1 <= (seconds := parse_duration_s(str(value))) <= LONGEST_TIME_S:
         raise ValueError(f"write 1 to {LONGEST_TIME_S} seconds")
@@ -143,9 +174,10 @@ def _seconds(value: object) -> float:
 _SETTINGS: dict[str, Callable[[object], Any]] = {
     "address": _address,
     "check": _text,
-    "calendar": lambda value: " ".join(_text(value).split()),
+    "calendar": _calendar,
     "boards": _boards,
     "unit": _truth,
     "start_s": _seconds,
     "stop_s": _seconds,
+    "prefer": _board,
 }

@@ -50,6 +50,7 @@ def test_the_digest_is_that_of_other_releases_whatever_the_spelling_and_the_pass
         ("[heater]\n", ""),
         ("[heater]", "[pump]"),
         ("[heater]", '[heater]\ncalendar = "daily"'),
+        ("[heater]", '[heater]\nprefer = "pi1"'),
         (".50", ".51"),
         ("check =", "# check ="),
         ('"pi2"', '"pi3"'),

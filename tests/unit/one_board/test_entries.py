@@ -8,7 +8,7 @@ import yaml
 
 from raftpi.errors import ConfigurationError
 from raftpi.one_board import units
-from raftpi.one_board.entries import Entry, parse_entries
+from raftpi.one_board.entries import Entry, check_boards, parse_entries
 from tests import ROOT
 
 AS_TOML = runpy.run_path(ROOT / "ansible/roles/raftpi/filter_plugins/raftpi_variables.py")[
@@ -24,6 +24,12 @@ def on_the_board(text):
     ("text", "settings"),
     [
         ("a.service:", {}),
+        ("a: {prefer: pi2}", {"prefer": "pi2"}),
+        ("a: {prefer: pi2, boards: [pi1, pi2]}", {"prefer": "pi2", "boards": ("pi1", "pi2")}),
+        (
+            "a: {unit: no, address: 10.0.0.5, prefer: pi2}",
+            {"unit": "", "address": "10.0.0.5", "prefer": "pi2"},
+        ),
         ("a: {boards: 'pi2, pi1', stop_s: 2min}", {"boards": ("pi1", "pi2"), "stop_s": 120}),
         ("a: {unit: no, address: 10.0.0.5/24}", {"unit": "", "address": "10.0.0.5"}),
         ("a: {check: 'echo \"%i\" \\ 🔥'}", {"check": 'echo "%i" \\ 🔥'}),
@@ -45,6 +51,14 @@ def test_usual_forms_are_understood(text, settings):
         ("a: {stop_s: 0}", "1 to 3600"),
         ("a: {unit: false}", "needs an address"),
         ("a: {calendar: daily, check: x}", "it is a job"),
+        ("a: {calendar: [06:30, 18:30]}", 'one calendar, not a list. Write "06,18:30"'),
+        ("a: {calendar: daily, prefer: pi1}", "a job has no `prefer`"),
+        ("a: {prefer: pi3, boards: [pi1, pi2]}", "pi3 is not among its boards, pi1, pi2"),
+        ("a: {prefer: [pi1, pi2]}", "prefer: name one board"),
+        ("a: {prefer: 'pi1,pi2'}", "prefer: name one board"),
+        ("a: {prefer: ''}", "prefer: name one board"),
+        ("a: {prefer: true}", "prefer: name one board"),
+        ("a:\nprefer: pi1", "belongs below the name"),
         ("a.timer:", "that of a service"),
         ("../a b:", "that of a service"),
         ("ssh:", "every board needs"),
@@ -53,6 +67,13 @@ def test_usual_forms_are_understood(text, settings):
 def test_mistakes_are_named(text, said):
     with pytest.raises(ConfigurationError, match=said):
         on_the_board(text)
+
+
+def test_the_preferred_board_must_be_a_member():
+    entries = on_the_board("a: {prefer: pi3}\nb: {}")
+    check_boards(entries, ["pi1", "pi3"])
+    with pytest.raises(ConfigurationError, match="no board 'pi3', only pi1, pi2. Change or delete"):
+        check_boards(entries, ["pi1", "pi2"])
 
 
 def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
