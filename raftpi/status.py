@@ -218,6 +218,11 @@ class ReportStatus:
       `message_digest` identify the last message that it knows, so that no other board repeats it
     - `entries_digest`: a digest of the entries in one-board.toml without the commands of their
       checks, or "none" if there are no entries. None if this is not known
+    - `service_names`, `job_names`: the names of these entries. Empty if they are not known
+    - `written_s`: the board's clock when it wrote the report, in seconds since 1970. None on a
+      board without jobs, and in the first five minutes after a boot
+    - `utc_offsets_s`: how far its local time is ahead of UTC in January and in July. Empty on a
+      board without jobs
     """
 
     written_us_ago: int = -1
@@ -230,6 +235,10 @@ class ReportStatus:
     message_number: int = 0
     message_digest: str = ""
     entries_digest: str | None = None
+    service_names: tuple[str, ...] = ()
+    job_names: tuple[str, ...] = ()
+    written_s: int | None = None
+    utc_offsets_s: tuple[int, ...] = ()
 
 
 @frozen_dataclass(kw_only=True)
@@ -416,7 +425,11 @@ def unpack_status(data: bytes) -> NodeStatus:
         values["access"] = {str(k): str(v) for k, v in dict(values.get("access", {})).items()}
         values["replaced_clusters"] = tuple(map(str, values.get("replaced_clusters", ())))
         report = _known_fields(ReportStatus, values.get("report", {}))
-        report["differing"] = tuple(map(str, report.get("differing", ())))
+        for name in ("differing", "service_names", "job_names"):
+            report[name] = tuple(map(str, report.get(name, ())))
+        report["utc_offsets_s"] = _numbers(report.get("utc_offsets_s", ()))
+        if report.get("written_s") is not None:
+            _numbers([report["written_s"]])
         values["report"] = ReportStatus(**report)
         values["unreached"] = tuple(map(str, values.get("unreached", ())))
         values["problems"] = tuple(map(_problem, values.get("problems", ())))
@@ -471,11 +484,14 @@ def _field_values(value: Any) -> dict[str, Any]:
     if values.get("unacknowledged_count") == 0:
         del values["unacknowledged_count"]
     # So does `report` while the entries are not known.
-    if isinstance(value, ReportStatus) and value.entries_digest is None:
-        del values["entries_digest"]
+    if isinstance(value, ReportStatus):
+        for name in _ABOUT_ENTRIES:
+            if values[name] in (None, ()):
+                del values[name]
     return values
 
 
+_ABOUT_ENTRIES = ("entries_digest", "service_names", "job_names", "written_s", "utc_offsets_s")
 _NAMES: dict[type, tuple[str, ...]] = {
     kind: tuple(one.name for one in fields(kind))
     for kind in (

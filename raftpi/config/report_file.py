@@ -15,6 +15,8 @@ SERVICE_RUNTIME = Path("/run/raftpi")
 ENABLED_TIMER = Path("/etc/systemd/system/timers.target.wants/raftpi-notify.timer")
 FAILURE_CHARS = 300
 PROBLEM_LIMIT_COUNT = 16
+# The limit of POSIX for the variable TZ.
+LONGEST_UTC_OFFSET_S = 25 * 3600
 
 
 class Report(NamedTuple):
@@ -60,6 +62,7 @@ def read_report(path: Path) -> Report | None:
     try:
         values = _document(Report()) | json.loads(path.read_bytes())
         entries_digest = values["entries_digest"]
+        written_s = values["written_s"]
         status = ReportStatus(
             differing=tuple(map(shortened, values["differing"])),
             has_majority=bool(values["has_majority"]),
@@ -69,6 +72,10 @@ def read_report(path: Path) -> Report | None:
             message_number=_number(values["message_number"]),
             message_digest=shortened(values["message_digest"]),
             entries_digest=None if entries_digest is None else shortened(entries_digest),
+            service_names=tuple(map(shortened, values["service_names"])),
+            job_names=tuple(map(shortened, values["job_names"])),
+            written_s=None if written_s is None else _number(written_s),
+            utc_offsets_s=tuple(map(_utc_offset_s, values["utc_offsets_s"])),
         )
         problems = [
             ProblemStatus(id=one["id"], reason=one["reason"], remedy=one["remedy"])
@@ -106,6 +113,13 @@ def bounded(problems: Sequence[ProblemStatus]) -> tuple[ProblemStatus, ...]:
 def _document(report: Report) -> dict[str, object]:
     problems = list(map(asdict, report.problems))
     return asdict(report.status) | {"compared_s": report.compared_s, "problems": problems}
+
+
+def _utc_offset_s(value: object) -> int:
+    """Return the offset of a time zone. Raises ValueError."""
+    if not isinstance(value, int) or abs(value) > LONGEST_UTC_OFFSET_S:
+        raise ValueError(value)
+    return value
 
 
 def _number(value: object) -> int:

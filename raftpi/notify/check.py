@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
+from dataclasses import replace
 from pathlib import Path
 
 from raftpi.config.file import Config
@@ -40,11 +41,11 @@ class Check:
         entry_problems: Callable[[], list[Problem]] = list,
         *,
         unit_problems: Callable[[], list[Problem]] = list,
-        entries_digest: Callable[[], str | None] = lambda: None,
+        entries_report: Callable[[], ReportStatus] = ReportStatus,
     ) -> None:
         """Of the three functions about one-board.toml, only `entry_problems` needs a leader."""
         self._unit_problems = unit_problems
-        self._entries_digest = entries_digest
+        self._entries_report = entries_report
         self._entry_problems = entry_problems
         self.sent: list[str] = []
         self._config, self._survey = config, survey
@@ -173,7 +174,8 @@ class Check:
         except OSError as error:
             self._check_failure = f"cannot write {error.filename}: {error.strerror}"
         comparisons, message = self._state.comparisons, self._state.schedule.last
-        report = ReportStatus(
+        report = replace(
+            self._entries_report(),
             differing=tuple(f"{one:016x}" for one in comparisons.last.differing),
             has_majority=comparisons.last.has_majority,
             check_failure=self._check_failure or comparisons.failure,
@@ -181,7 +183,6 @@ class Check:
             can_send=self._settings.can_send,
             message_number=message.number,
             message_digest=message.digest,
-            entries_digest=self._entries_digest(),
         )
         problems = tuple(
             ProblemStatus(id=one.id, reason=one.reason, remedy=one.remedy)

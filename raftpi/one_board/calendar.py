@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import time
+from datetime import UTC, datetime
 
 from raftpi.errors import UsageError
 from raftpi.system import clock
@@ -14,6 +15,9 @@ from raftpi.system import clock
 NEVER = "never"  # sorts after all times
 # A board without internet never gets the time, and must run its jobs too.
 CLOCK_WAIT_US, CLOCK_POLL_S = 300_000_000, 5.0
+_JANUARY = 1
+_JULY = 7
+_MID_MONTH = 15
 _ZONE = re.compile(r"\S\s+[A-Za-z]\S*$")
 
 
@@ -25,6 +29,17 @@ def wall_s() -> int:
 def local_time(at_s: float) -> str:
     """Return the local time at these seconds since 1970."""
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
+
+
+def utc_offsets_s() -> tuple[int, ...]:
+    """Return how far the local time is ahead of UTC in January and in July of this year.
+
+    Unlike the name of a zone or its present offset, this is equal on boards with equal local times,
+    also if one is asked before a change to daylight saving and one after it.
+    """
+    year = time.gmtime(wall_s()).tm_year
+    days = [datetime(year, month, _MID_MONTH, tzinfo=UTC) for month in (_JANUARY, _JULY)]
+    return tuple(time.localtime(day.timestamp()).tm_gmtoff for day in days)
 
 
 def next_time(calendar: str, after: str) -> str:

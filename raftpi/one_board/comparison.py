@@ -2,26 +2,43 @@
 
 import hashlib
 import json
+from dataclasses import replace
 from pathlib import Path
 
 from raftpi.errors import ConfigurationError
 from raftpi.health.entries import NO_ENTRIES
 from raftpi.health.problem import Problem
-from raftpi.one_board import units
+from raftpi.one_board import calendar, units
 from raftpi.one_board.entries import Entry, read_entries
+from raftpi.status import ReportStatus
+from raftpi.system import clock
 
 DIGEST_CHARS = 16
 
 
-def entries_digest(path: Path) -> str | None:
-    """Return `ReportStatus.entries_digest` for the entries in this file, which must exist.
+def entries_report(path: Path) -> ReportStatus:
+    """Return a report with the fields about the entries in this file, which must exist.
 
-    Return None if the file is invalid. That is a problem of its own.
+    They are unknown if the file is invalid. That is a problem of its own.
     """
     try:
         entries = read_entries(path)
     except ConfigurationError:
-        return None
+        return ReportStatus()
+    report = ReportStatus(
+        entries_digest=_digest(entries),
+        service_names=tuple(entry.name for entry in entries if not entry.calendar),
+        job_names=tuple(entry.name for entry in entries if entry.calendar),
+    )
+    if report.job_names:
+        report = replace(report, utc_offsets_s=calendar.utc_offsets_s())
+        # Until then, the board may still be waiting for the time from the network.
+        if clock.now_us() > calendar.CLOCK_WAIT_US:
+            report = replace(report, written_s=calendar.wall_s())
+    return report
+
+
+def _digest(entries: list[Entry]) -> str:
     if not entries:
         return NO_ENTRIES
     text = json.dumps({entry.name: _public_settings(entry) for entry in entries}, sort_keys=True)

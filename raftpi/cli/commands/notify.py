@@ -24,6 +24,7 @@ from raftpi.notify.delivery import failures, send_heartbeat, send_message
 from raftpi.notify.settings import check_private, read_settings
 from raftpi.notify.state import tested_path
 from raftpi.one_board import FILE_NAME
+from raftpi.status import ReportStatus
 from raftpi.system.durable_file import replace_file
 
 LAST_VALID = Path(f"{SERVICE_RUNTIME}-notify/last-valid.toml")
@@ -67,7 +68,7 @@ def notify(arguments: Namespace) -> int:
             lambda: survey(cluster(), None),
             partial(_entry_problems, cluster, config, entries_path),
             unit_problems=partial(_unit_problems, config, entries_path) if is_board else list,
-            entries_digest=partial(_entries_digest, entries_path),
+            entries_report=partial(_entries_report, entries_path),
         )
         report = check.run(lambda: _compare(cluster()))
     for text in check.sent:
@@ -110,12 +111,12 @@ def _unit_problems(config: Config, path: Path) -> list[Problem]:
     return unit_problems(path, config.me.name)
 
 
-def _entries_digest(path: Path) -> str | None:
+def _entries_report(path: Path) -> ReportStatus:
     if not path.exists():
-        return NO_ENTRIES
-    from raftpi.one_board.comparison import entries_digest
+        return ReportStatus(entries_digest=NO_ENTRIES)
+    from raftpi.one_board.comparison import entries_report
 
-    return entries_digest(path)
+    return entries_report(path)
 
 
 def _compare(cluster: ClusterEndpoints) -> Comparison:

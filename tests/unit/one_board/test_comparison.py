@@ -8,7 +8,7 @@ from raftpi.config.report_file import Report, read_report, write_report
 from raftpi.health.cluster_health import assess
 from raftpi.health.entries import NO_ENTRIES
 from raftpi.one_board import units
-from raftpi.one_board.comparison import entries_digest, unit_problems
+from raftpi.one_board.comparison import entries_report, unit_problems
 from raftpi.one_board.entries import read_entries
 from raftpi.status import ReportStatus, pack_status, unpack_status
 from tests.support.fake_feeds import make_status
@@ -37,11 +37,11 @@ def path(tmp_path):
 
 def digest_of(path, text):
     path.write_text(text)
-    return entries_digest(path)
+    return entries_report(path).entries_digest
 
 
 def test_the_digest_is_that_of_other_releases_whatever_the_spelling_and_the_password(path):
-    assert entries_digest(path) == digest_of(path, RESPELLED) == "52a8a7b190ca6495"
+    assert entries_report(path).entries_digest == digest_of(path, RESPELLED) == "52a8a7b190ca6495"
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,11 @@ def test_the_digest_is_that_of_other_releases_whatever_the_spelling_and_the_pass
     ],
 )
 def test_another_setting_gives_another_digest(path, old, new):
-    assert entries_digest(path) != digest_of(path, ENTRIES.replace(old, new)) is not None
+    assert (
+        entries_report(path).entries_digest
+        != digest_of(path, ENTRIES.replace(old, new))
+        is not None
+    )
 
 
 def test_an_empty_file_has_no_entries_and_an_invalid_one_no_digest(path):
