@@ -12,6 +12,7 @@ from raftpi.health.board_problems import DOCTOR, HUNG_SYNC_US, board_problems
 from raftpi.health.entries import differing_entries
 from raftpi.health.instability import crashes, elections, missing_links
 from raftpi.health.leader import leader_with_quorum, unreached_leader
+from raftpi.health.local_times import JOB_KINDS, local_time_problems, misled_boards
 from raftpi.health.manual_action import manual_action
 from raftpi.health.problem import OVERDUE_US
 from raftpi.health.problem import Problem as Problem
@@ -79,8 +80,6 @@ def assess(
         members = {peer.id: peer.name for peer in leader.peers}
     members |= {one.id: one.name for one in without_removed(survey) if one.id}
     links = missing_links(statuses, leader) if leader else {}
-    # Several boards may report the same problem.
-    reported = {one.id: one for status in reversed(statuses) for one in status.problems}
     problems = [
         *_outages(statuses, leader, len(members), local_directory),
         *_members(statuses, leader, members, {name for pair in links for name in pair}),
@@ -88,7 +87,8 @@ def assess(
         *_differences(statuses, comparison, local_directory),
         *_missing_comparison(statuses, comparison, members),
         *(problem for status in statuses for problem in board_problems(status, leader)),
-        *(Problem(key, one.reason, one.remedy) for key, one in sorted(reported.items())),
+        *local_time_problems(statuses),
+        *_reported(statuses),
         *crashes(statuses),
         *elections(statuses),
         *_backups(statuses),
@@ -107,6 +107,18 @@ def without_removed(survey: Sequence[NodeStatus | Offline]) -> list[NodeStatus |
         return list(survey)
     member_ids = {peer.id for peer in leader.peers}
     return [one for one in survey if isinstance(one, NodeStatus) or one.id in member_ids]
+
+
+def _reported(statuses: list[NodeStatus]) -> list[Problem]:
+    """Return the problems that the boards have found. Several may report the same one."""
+    misled = misled_boards(statuses)
+    problems: dict[str, Problem] = {}
+    for status in statuses:
+        for found in status.problems:
+            problem = Problem(found.id, found.reason, found.remedy)
+            if not (status.name in misled and problem.kind in JOB_KINDS):
+                problems.setdefault(problem.id, problem)
+    return sorted(problems.values())
 
 
 def _outages(

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from raftpi.health.majority import outside_majority
 from raftpi.health.problem import Problem
 from raftpi.status import NodeStatus
 
@@ -25,11 +26,8 @@ def differing_entries(statuses: Iterable[NodeStatus]) -> list[Problem]:
         if status.report.entries_digest is not None and status.report.written_us_ago >= 0
     }
     problems = []
-    for name, digest in digests.items():
-        others = [other for other in digests if digests[other] != digest]
-        if 2 * len(others) < len(digests):
-            continue
-        if digest == NO_ENTRIES:
+    for name, others in outside_majority(digests).items():
+        if digests[name] == NO_ENTRIES:
             reason = f"{name} has no entries in one-board.toml, unlike {' and '.join(others)}"
         else:
             reason = (

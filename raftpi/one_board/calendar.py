@@ -19,6 +19,9 @@ _JANUARY = 1
 _JULY = 7
 _MID_MONTH = 15
 _ZONE = re.compile(r"\S\s+[A-Za-z]\S*$")
+_MINUTE = r":[0-5]\d"
+_TIME = rf"(?:[01]?\d|2[0-4]){_MINUTE}"
+_TIMES_OF_DAY = re.compile(rf"(?<!\S)(?P<times>{_TIME}(?:(?:, ?|\.\.){_TIME})+)(?P<step>/\d+)?\s*$")
 
 
 def wall_s() -> int:
@@ -52,7 +55,49 @@ def next_time(calendar: str, after: str) -> str:
     found = re.search(r"Next elapse: (?:\w+ )?([\d-]+ [\d:]+|never)", printed)
     if found and not re.search(r"\d\.\d", calendar):  # it prints no fractions of seconds
         return found[1]
-    raise UsageError(f"{calendar!r} is no calendar: write 03:00, 'Mon 15:00', hourly or '*:0/15'")
+    advice = _advice(calendar) or "write 03:00, 'Mon 15:00', hourly or '*:0/15'"
+    raise UsageError(f"{calendar!r} is no calendar: {advice}")
+
+
+def next_times(calendar: str, count: int) -> list[str]:
+    """Return up to `count` times from now on. Raises UsageError."""
+    times: list[str] = []
+    after = local_time(wall_s())
+    while len(times) < count and (after := next_time(calendar, after)) != NEVER:
+        times.append(after)
+    return times
+
+
+def misreading(calendar: str) -> str | None:
+    """Return a warning if a valid calendar looks like several times of day, or else None.
+
+    systemd reads 06:30,18:30 as the hour 06, the minutes 30 and 18, and the second 30.
+    """
+    found = _TIMES_OF_DAY.search(calendar)
+    if found is None:
+        return None
+    hour, minutes, second = found["times"].split(":")
+    return (
+        f"the calendar {calendar!r} means the hour {hour}, the minutes {minutes} and the second "
+        f"{second}. It is probably a mistake: {_advice(calendar)}"
+    )
+
+
+def _advice(calendar: str) -> str | None:
+    """Return how to write the list or range of times of day in a calendar, if it has one."""
+    found = _TIMES_OF_DAY.search(calendar)
+    if found is None:
+        return None
+    minutes = set(re.findall(_MINUTE, found["times"]))
+    if len(minutes) > 1 and ".." not in found["times"]:
+        return "times of day with different minutes need a job each"
+    hours = re.sub(_MINUTE, "", found["times"]).replace(" ", "")
+    if (span := re.fullmatch(r"(\d+)\.\.(\d+)", hours)) and int(span[1]) > int(span[2]):
+        hours = f"{span[1]}..23,00..{span[2]}"  # no range goes past midnight
+    first_minute = re.findall(_MINUTE, found["times"])[0]
+    step = found["step"] or ""
+    likely = f"{calendar[: found.start()]}{hours}{first_minute}{step}"
+    return f"for several hours of a day, write {likely!r}"
 
 
 def wait_for_clock() -> None:

@@ -21,6 +21,7 @@ from raftpi.system.durable_file import replace_file
 from raftpi.transport.resolver import last_addresses, look_up_all
 
 LOOKUP_WAIT_S = 3.0
+SHOWN_TIME_COUNT = 3
 
 
 class Kind(StrEnum):
@@ -80,6 +81,16 @@ def _owner_of(address: str, config: Config) -> str | None:
     if owners:
         return owners[0]
     return Address(address).other_use() or None
+
+
+def schedule_notes(entries: Sequence[Entry], board: str) -> list[str]:
+    """Return a sentence with the next times of each job that is new, or has other settings."""
+    notes = []
+    for entry in entries:
+        if entry.calendar and not units.is_installed(entry, board):
+            times = calendar.next_times(entry.calendar, SHOWN_TIME_COUNT)
+            notes.append(f"the job {entry.name} is next due at {', '.join(times)}")
+    return notes
 
 
 def dropped_names(entries: Sequence[Entry]) -> list[str]:

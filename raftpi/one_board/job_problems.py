@@ -17,7 +17,7 @@ OVERDUE_S = 5400
 def job_problems(
     client: Client, entry: Entry, remedy: str, *, is_running: bool
 ) -> Iterator[Problem]:
-    """Yield the problem of a job, if it has one. Raises the client's errors."""
+    """Yield the problems of a job. A failure stays until a success. Raises the client's errors."""
     name = entry.name
     try:
         run = last_run(client, PREFIX + name, entry.calendar)
@@ -28,11 +28,18 @@ def job_problems(
         if clock.now_us() > calendar.CLOCK_WAIT_US:
             remedy = f"the boards try every 15 minutes; {remedy}"
             yield Problem(f"job_overdue:{name}", f"no board has scheduled the job {name}", remedy)
-    elif run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
-        why = ", but its last run has not ended" * is_running
-        yield Problem(f"job_overdue:{name}", f"the job {name} was due at {run.next}{why}", remedy)
-    elif run.attempt_count and not (run.is_done or is_running):
-        remedy = (
-            f"see `journalctl -u {name}` there. Then run `sudo raftpi one-board trigger {name}`"
-        )
-        yield Problem(f"job_failed:{name}", f"the job {name} has failed on {run.board}", remedy)
+        return
+    if run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
+        reason = f"the job {name} was due at {run.next}"
+        if is_running:
+            reason += ", but its last run has not ended"
+        yield Problem(f"job_overdue:{name}", reason, remedy)
+    failed_board = run.failed_board if is_running else run.last_failed_board()
+    if failed_board is not None:
+        reason = f"the job {name} has failed on {failed_board}"
+        remedy = f"see `journalctl -u {name}` there"
+        if is_running:
+            reason += ", and is being tried again"
+        else:
+            remedy += f". Then run `sudo raftpi one-board trigger {name}`"
+        yield Problem(f"job_failed:{name}", reason, remedy)

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from raftpi.errors import RaftpiError
+from raftpi.one_board import calendar
 from raftpi.one_board.containers import container_warning
 from raftpi.one_board.dependents import dependent_warnings
 from raftpi.one_board.entries import Entry
@@ -10,9 +11,11 @@ from raftpi.one_board.units import load_failure, properties
 
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
-    """Return the warnings about the units of these entries, and about those that depend on them."""
+    """Return the warnings about the calendars and units of these entries, and dependent units."""
     warnings = []
     for entry in entries:
+        if misreading := calendar.misreading(entry.calendar):
+            warnings.append(f"{entry.name}: {misreading}")
         if not entry.unit:
             continue
         try:

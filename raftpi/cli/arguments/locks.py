@@ -36,12 +36,14 @@ Run COMMAND unless it has succeeded on any board since the last time of
 --calendar. Start this on every board, from a timer or cron: at that time, and
 now and then in between, for a run that was missed or has failed.
 
-While another board runs COMMAND, this waits, and takes over if it fails. There
-are three attempts for each time, the last only in a call after ten minutes.
-COMMAND is ended as with `raftpi lock`.
+While COMMAND runs, one call on each board waits, and takes over if it fails.
+There are three attempts for each time, the last usually in a call after ten
+minutes. A board that has not tried is preferred. COMMAND is ended as with
+`raftpi lock`.
 
-exit codes: that of COMMAND; 0 also if it has run already, 1 also if no attempt
-is left, 3 or 4 no majority, 5 the lock was lost"""
+exit codes: that of COMMAND; 0 also if it has run already, is stopped, or is
+left to another call; 1 also if no attempt is left, 3 or 4 no majority, 5 the
+lock was lost"""
 ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
 
 

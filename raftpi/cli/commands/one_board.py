@@ -38,6 +38,7 @@ def apply(arguments: Namespace) -> int:
         )
     board = config.me.name
     timing_name = config.cluster.timing_name
+    notes = installation.schedule_notes(entries, board)
     steps = [
         installation.drop_changes(entries),
         installation.guard_changes(entries, board, timing_name),
@@ -57,8 +58,10 @@ def apply(arguments: Namespace) -> int:
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
     if arguments.json:
-        print_json({"changes": changes, "warnings": warnings})
+        print_json({"changes": changes, "warnings": warnings, "notes": notes})
     else:
+        for note in notes:
+            print_note(note)
         for warning in warnings:
             print_note(f"warning: {warning}")
     return 0

@@ -26,9 +26,9 @@ esac
 """
 
 
-def printed(*kinds: str, warnings: tuple[str, ...] = ()) -> str:
+def printed(*kinds: str, warnings: tuple[str, ...] = (), notes: tuple[str, ...] = ()) -> str:
     changes = [{"kind": kind, "text": "anything"} for kind in kinds]
-    return json.dumps({"changes": changes, "warnings": warnings})
+    return json.dumps({"changes": changes, "warnings": warnings, "notes": notes})
 
 
 def test_only_changes_that_keep_the_entries_may_miss_a_board() -> None:
@@ -155,8 +155,9 @@ def test_a_drop_is_refused_while_a_board_is_missing(ansible: Run, tmp_path: Path
 @pytest.mark.slow
 @pytest.mark.limit_s(600)
 def test_check_mode_only_compares_and_warns(ansible: Run, tmp_path: Path) -> None:
-    preview = printed(Kind.INSTALL, warnings=("the sensor stops",))
+    preview = printed(Kind.INSTALL, warnings=("the sensor stops",), notes=("it is due at 3",))
     output, calls = run_role(ansible, tmp_path, preview, "", "--check")
     assert output.count("unreachable=0 failed=0") == 2, output
     assert "WARNING: the sensor stops" in output
+    assert output.count("Note: it is due at 3") == 1
     assert calls == ["apply --drop --json --dry-run"]

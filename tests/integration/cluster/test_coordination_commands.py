@@ -173,6 +173,28 @@ def test_a_standby_under_systemd_survives_a_reload_and_names_each_holder(
         assert line(standby) == "runs"
 
 
+def test_one_call_waits_behind_a_long_job_and_further_ones_end(start, three):
+    need("systemd-analyze", package="systemd")
+
+    def call():
+        return start("once", "--calendar", "06:30,18:30", "long", "sh", "-c", "echo ran; sleep 600")
+
+    def waiting_counts():
+        return [state.waiting_count for state in client.locks("one-board/long")]
+
+    with Client(three.endpoints()) as client:
+        first = call()
+        assert first.stdout.readline() == "ran\n"
+        assert "write '06,18:30'" in first.stderr.readline()
+        second = call()
+        wait_until(lambda: waiting_counts() == [1])
+        assert call().wait() == 0
+        first.terminate()
+        assert second.stdout.readline() == "ran\n"
+        call()  # the place is free again
+        wait_until(lambda: waiting_counts() == [1])
+
+
 def test_of_three_boards_one_runs_a_job(start):
     need("systemd-analyze", package="systemd")
     boards = [start("once", "--calendar", "2199-01-01", "backup", "echo", "ran") for _ in range(3)]

@@ -1,6 +1,8 @@
 """When jobs run, and what the regular check says about entries."""
 
+import json
 import time
+from contextlib import suppress
 from datetime import datetime
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -9,28 +11,49 @@ import pytest
 
 from raftpi.coordination import LockState
 from raftpi.errors import Refused, Unavailable, UsageError
-from raftpi.one_board import calendar, job, problems
+from raftpi.one_board import calendar, installation, job, problems, units, wishes
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.job import Skipped
+from raftpi.one_board.job_problems import job_problems
+from raftpi.one_board.waiting_place import WaitingPlace
+from raftpi.one_board.warnings import entry_warnings
 from tests.support.programs import need
 
 HOUR_S = 3600
+KEY = "one-board/a"
+WISH_KEY = "one-board/a/wish"
 
 
 class Cluster:
-    """One key, and the wall clock of all boards."""
+    """The keys of one job, and the wall clock of all boards."""
 
     def __init__(self):
         self.entry, self.held, self.runs = None, [], []
+        self.wish = None
+        self.boards = []
+        self.write_count = 0
+        self.while_waiting = []  # what happens during each of the next requests for the lock
         self.set_clock("2026-06-01 12:00")
 
     def set_clock(self, text):
         self.now_s = int(datetime.fromisoformat(text).timestamp())
 
-    def get(self, _):
-        return self.entry
+    def get(self, key):
+        return {KEY: self.entry, WISH_KEY: self.wish}[key]
+
+    def list(self, _):
+        return [self.wish] if self.wish else []
+
+    def wish_for(self, *, is_stopped):
+        value = wishes.wish_text(is_stopped=is_stopped)
+        self.wish = SimpleNamespace(key=WISH_KEY.encode(), value=value, revision=1)
 
     def put(self, _, value, revision=None):
-        self.entry = SimpleNamespace(value=value, revision=1)
-        return 1
+        if revision is not None and revision != self.entry.revision:
+            return 0
+        self.write_count += 1
+        self.entry = SimpleNamespace(value=value, revision=self.write_count)
+        return self.write_count
 
     def transaction(self, operations, conditions):
         return self.put("", operations[0].value)
@@ -38,13 +61,35 @@ class Cluster:
     def locks(self, _):
         return self.held
 
-    def look(self, code=0):
+    def hold(self, waiting_count=0):
+        self.held = [LockState(name=KEY.encode(), revision=1, token=1, waiting_count=waiting_count)]
+
+    def look(self, code=0, board="pi1", times="02:30", meanwhile=None, **options):
         def attempt():
             self.runs.append(calendar.local_time(self.now_s)[5:16])
+            self.boards.append(board)
+            if meanwhile:
+                meanwhile()
             return code
 
-        self.lock = Mock(name_text="one-board/a")
-        return job.run_if_due(self, self.lock, "02:30", "pi1", attempt)
+        def acquire():
+            self.write_count += 1
+            if self.while_waiting:
+                self.while_waiting.pop(0)()
+
+        lock = Mock(name_text=KEY, acquire=Mock(side_effect=acquire))
+        lock.name = KEY.encode()
+        self.lock = lock
+        return job.run_if_due(self, lock, times, board, attempt, **options)
+
+    def fail_on(self, boards, minutes, times="02:30"):
+        """Let the boards look in this order, at these minutes from now."""
+        start_s = self.now_s
+        for minute in minutes:
+            self.now_s = start_s + minute * 60
+            for board in boards:
+                with suppress(Refused):
+                    self.look(7, board, times)
 
 
 @pytest.fixture
@@ -90,7 +135,7 @@ def test_missed_times_are_overdue_and_made_up_once(cluster, verdict):
     cluster.look()
     cluster.now_s += 100 * HOUR_S
     assert verdict() == ["job_overdue"]
-    assert [cluster.look(), cluster.look(), verdict()] == [0, None, []]
+    assert [cluster.look(), cluster.look(), verdict()] == [0, Skipped.DONE, []]
     cluster.lock.acquire.assert_not_called()
 
 
@@ -143,3 +188,223 @@ def test_a_service_needs_a_holder_and_a_standby(cluster, verdict):
 def test_a_job_whose_unit_no_board_has_is_told_at_once(verdict, monkeypatch):
     monkeypatch.setattr(calendar, "CLOCK_WAIT_US", 0)
     assert verdict() == ["job_overdue"]
+
+
+def reasons(cluster, *, is_running):
+    entry = Entry("a", "a.service", calendar="02:30")
+    return [problem.reason for problem in job_problems(cluster, entry, "", is_running=is_running)]
+
+
+def test_a_failure_stays_through_further_attempts_and_runs_until_a_success(cluster):
+    seen = []
+
+    def check():
+        seen.extend(reasons(cluster, is_running=True) or ["nothing"])
+
+    cluster.look(7, "pi1", meanwhile=check)
+    cluster.look(7, "pi2", meanwhile=check)
+    cluster.now_s += 24 * HOUR_S
+    cluster.look(0, "pi3", meanwhile=check)
+    check()
+    cluster.now_s += 24 * HOUR_S
+    cluster.look(0, "pi1", meanwhile=check)
+    assert seen == [
+        "nothing",
+        "the job a has failed on pi1, and is being tried again",
+        "the job a has failed on pi2, and is being tried again",
+        "nothing",
+        "nothing",
+    ]
+
+
+def test_a_failure_stays_when_the_job_is_overdue_or_triggered(cluster, verdict):
+    cluster.look(7)
+    cluster.now_s += 100 * HOUR_S
+    assert verdict() == ["job_overdue", "job_failed"]
+    job.make_due(cluster, KEY, "02:30")
+    assert reasons(cluster, is_running=False) == ["the job a has failed on pi1"]
+    assert [cluster.look(), verdict()] == [0, []]
+
+
+def test_a_trigger_replaces_a_key_that_cannot_be_right(cluster):
+    cluster.put(KEY, "nonsense")
+    job.make_due(cluster, KEY, "02:30")
+    assert cluster.look() == 0
+
+
+def test_what_another_board_did_during_the_wait_for_the_lock_counts(cluster):
+    cluster.while_waiting = [lambda: cluster.look(0, "pi2")]
+    assert cluster.look() is Skipped.DONE
+    assert cluster.boards == ["pi2"]
+
+
+def test_an_attempt_is_counted_before_it_begins(cluster):
+    with pytest.raises(SystemExit):
+        cluster.look(meanwhile=Mock(side_effect=SystemExit))
+    assert json.loads(cluster.entry.value)["attempt_count"] == 1
+    cluster.lock.release.assert_called_once()
+
+
+def test_a_late_success_does_not_overwrite_a_newer_attempt(cluster):
+    cluster.look(0, "pi1", meanwhile=lambda: cluster.look(7, "pi2"))
+    assert reasons(cluster, is_running=False) == ["the job a has failed on pi2"]
+
+
+@pytest.mark.parametrize(
+    ("boards", "times", "attempts"),
+    [
+        (["pi1", "pi2", "pi3"], "02:30", ["pi1 12:00", "pi2 12:00", "pi3 12:15"]),
+        (["pi1", "pi2"], "02:30", ["pi1 12:00", "pi2 12:00", "pi1 12:30"]),
+        (["pi1"], "02:30", ["pi1 12:00", "pi1 12:15", "pi1 12:30"]),
+        (["pi1", "pi1"], "02:30", ["pi1 12:00", "pi1 12:00", "pi1 12:15"]),
+        (["pi1", "pi2", "pi3"], "12:14", ["pi1 12:00", "pi2 12:00", "pi3 12:00"]),
+        (["pi1", "pi2"], "12:20", ["pi1 12:00", "pi2 12:00", "pi1 12:15"]),
+    ],
+)
+def test_the_last_attempt_goes_to_a_board_that_has_not_tried(cluster, boards, times, attempts):
+    cluster.fail_on(boards, [0, 15, 30], times)
+    made = [f"{board} {run[6:]}" for board, run in zip(cluster.boards, cluster.runs, strict=True)]
+    assert made[: job.ATTEMPT_LIMIT_COUNT] == attempts
+
+
+def test_a_board_that_leaves_the_attempt_to_another_writes_nothing(cluster):
+    cluster.fail_on(["pi1", "pi2"], [0])
+    cluster.now_s += 15 * 60
+    write_count = cluster.write_count
+    assert cluster.look() is Skipped.LEFT_TO_ANOTHER_BOARD
+    assert cluster.write_count == write_count
+    cluster.hold()
+    assert cluster.look() is Skipped.LEFT_TO_ANOTHER_BOARD
+
+
+def test_a_board_that_has_tried_lets_those_that_wait_go_first_but_only_once(cluster):
+    cluster.look(7)
+    cluster.hold(waiting_count=1)
+    cluster.while_waiting = [Mock(), lambda: cluster.look(0, "pi2")]
+    assert cluster.look() is Skipped.DONE
+    cluster.now_s += 24 * HOUR_S
+    assert [cluster.look(7), cluster.lock.acquire.call_count] == [7, 1]
+    assert [cluster.look(7), cluster.lock.acquire.call_count] == [7, 2]
+
+
+def test_a_call_gives_up_only_if_it_would_have_to_wait(cluster):
+    assert cluster.look(7, may_wait=lambda: False) == 7
+    cluster.hold()
+    write_count = cluster.write_count
+    assert cluster.look(may_wait=lambda: False) is Skipped.ANOTHER_CALL_WAITS
+    assert cluster.write_count == write_count
+
+
+def test_each_job_of_each_cluster_has_one_waiting_place(tmp_path):
+    name = str(tmp_path)
+    places = [
+        WaitingPlace(["a", "b"], name),
+        WaitingPlace(["b", "a"], name),
+        WaitingPlace(["c"], name),
+        WaitingPlace(["a", "b"], f"{name}2"),
+    ]
+    assert [place.take() for place in places] == [True, False, True, True]
+    for place in places:
+        place.leave()
+    assert places[1].take()
+    places[1].leave()
+
+
+def test_a_stopped_job_writes_nothing_and_is_made_up_after_the_start(cluster):
+    cluster.wish_for(is_stopped=True)
+    assert [cluster.look(), cluster.write_count] == [Skipped.STOPPED, 0]
+    cluster.wish_for(is_stopped=False)
+    assert cluster.look() == 0
+
+
+def test_a_stop_during_the_wait_for_the_lock_counts(cluster):
+    cluster.while_waiting = [lambda: cluster.wish_for(is_stopped=True)]
+    assert [cluster.look(), cluster.runs, cluster.entry] == [Skipped.STOPPED, [], None]
+
+
+def test_a_stop_during_an_attempt_is_no_failure_and_uses_up_no_attempt(cluster, verdict):
+    stop = Mock(side_effect=wishes.StoppedByOwner("stopped"))
+    for _ in range(job.ATTEMPT_LIMIT_COUNT):
+        assert cluster.look(meanwhile=stop) is Skipped.STOPPED
+    assert verdict() == []
+    assert cluster.look(7) == 7
+    assert cluster.look(board="pi2", meanwhile=stop) is Skipped.STOPPED
+    assert reasons(cluster, is_running=False) == ["the job a has failed on pi1"]
+    assert cluster.look() == 0
+
+
+def test_keys_have_the_fields_of_release_0_5_0_and_need_no_others(cluster):
+    cluster.fail_on(["pi1", "pi2"], [0])
+    old = {
+        "calendar": "02:30",
+        "began": "2026-06-01 12:00:00",
+        "began_s": cluster.now_s,
+        "next": "2026-06-02 02:30:00",
+        "board": "pi2",
+        "attempt_count": 2,
+        "is_done": False,
+    }
+    new = {"earlier_boards": ["pi1"], "failed_board": "pi1"}
+    assert json.loads(cluster.entry.value) == old | new
+    cluster.put(KEY, json.dumps(old))
+    assert reasons(cluster, is_running=False) == ["the job a has failed on pi2"]
+    cluster.now_s += 15 * 60
+    assert cluster.look(0, "pi2") == 0
+    assert json.loads(cluster.entry.value) == old | {"attempt_count": 3, "is_done": True}
+
+
+@pytest.mark.parametrize(
+    ("text", "likely", "times"),
+    [
+        ("06:30,18:30", "06,18:30", ["06-01 18:30", "06-02 06:30"]),
+        ("Mon..Fri 08:00..17:00", "Mon..Fri 08..17:00", ["06-01 13:00", "06-01 14:00"]),
+        ("8:00..17:00/30", "8..17:00/30", ["06-01 12:30", "06-01 13:00"]),
+        ("23:00..06:00", "23..23,00..06:00", ["06-01 23:00", "06-02 00:00"]),
+    ],
+)
+def test_a_misread_calendar_gets_a_warning_with_the_likely_one(cluster, text, likely, times):
+    assert job.new_run(text).calendar == text
+    assert calendar.misreading(text).endswith(f"write {likely!r}")
+    assert calendar.misreading(likely) is None
+    assert [due[5:16] for due in calendar.next_times(likely, 2)] == times
+
+
+def test_a_misread_calendar_keeps_its_meaning_and_apply_says_which(cluster):
+    assert calendar.next_times("06:30,18:45", 2) == ["2026-06-02 06:18:45", "2026-06-02 06:30:45"]
+    [warning] = entry_warnings([Entry("feed", calendar="06:30,18:45")])
+    assert warning.startswith("feed: the calendar '06:30,18:45' means the hour 06, the minutes 30,")
+    assert warning.endswith("need a job each")
+
+
+@pytest.mark.parametrize(
+    "text", ["", "03:00", "03:00:30", "*:0/15", "06:00,30", "06:00,30:00", "*:00,15:00", "6,7:0,5"]
+)
+def test_other_calendars_get_no_warning(text):
+    assert calendar.misreading(text) is None
+
+
+@pytest.mark.parametrize(
+    ("text", "likely"),
+    [("6:30,12:30,18:30", "6,12,18:30"), ("6:30, 18:30", "6,18:30"), ("8:30..17:30", "8..17:30")],
+)
+def test_a_refused_list_of_times_names_the_likely_calendar(cluster, text, likely):
+    with pytest.raises(UsageError, match=f"write '{likely}'"):
+        job.new_run(text)
+
+
+def test_the_next_times_are_shown_for_new_jobs_only(cluster, monkeypatch, tmp_path):
+    monkeypatch.setattr(units, "DIRECTORY", tmp_path)
+    installed = Entry("old", "old.service", calendar="03:00")
+    for name, text in units.wanted_files(installed, "pi1", "wired").items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    entries = [
+        installed,
+        Entry("heater", "heater.service"),
+        Entry("new", "new.service", calendar="Mon 15:00"),
+        Entry("single", "single.service", calendar="2026-07-01"),
+    ]
+    assert installation.schedule_notes(entries, "pi1") == [
+        "the job new is next due at 2026-06-01 15:00:00, 2026-06-08 15:00:00, 2026-06-15 15:00:00",
+        "the job single is next due at 2026-07-01 00:00:00",
+    ]

@@ -32,17 +32,32 @@ def needs_all_boards(changes):
 
 def entry_warnings(hosts, hostvars):
     """Return each warning of the last `apply` once. It names its boards, unless all have it."""
-    boards_by_warning = {}
+    warnings = {}
     for host in hosts:
         result = hostvars[host].get("raftpi_entry_result", {})
         if "stdout" not in result:
             result = hostvars[host].get("raftpi_entry_preview", {})
-        for warning in _document(result).get("warnings", []):
-            boards_by_warning.setdefault(warning, []).append(host)
+        warnings[host] = _document(result).get("warnings", [])
+    return _each_once("WARNING", warnings)
+
+
+def entry_notes(hosts, hostvars):
+    """Return the next times of new jobs, in the same way. Only the preview sees a job as new."""
+    notes = {}
+    for host in hosts:
+        notes[host] = _document(hostvars[host].get("raftpi_entry_preview", {})).get("notes", [])
+    return _each_once("Note", notes)
+
+
+def _each_once(label, texts_by_host):
+    boards_by_text = {}
+    for host, texts in texts_by_host.items():
+        for text in texts:
+            boards_by_text.setdefault(text, []).append(host)
     lines = []
-    for warning, boards in boards_by_warning.items():
-        place = "" if len(boards) == len(hosts) else f" on {', '.join(boards)}"
-        lines.append(f"WARNING{place}: {warning}")
+    for text, boards in boards_by_text.items():
+        place = "" if len(boards) == len(texts_by_host) else f" on {', '.join(boards)}"
+        lines.append(f"{label}{place}: {text}")
     return lines
 
 
@@ -69,4 +84,5 @@ class FilterModule:
             "raftpi_entry_changes": entry_changes,
             "raftpi_needs_all_boards": needs_all_boards,
             "raftpi_entry_warnings": entry_warnings,
+            "raftpi_entry_notes": entry_notes,
         }

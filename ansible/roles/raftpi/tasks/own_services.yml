@@ -81,6 +81,14 @@
           register: raftpi_entry_result
           changed_when: raftpi_entry_result | raftpi_entry_changes != []
 
+    - name: Print the next times of new jobs
+      ansible.builtin.debug:
+        msg: "{{ raftpi_entry_notes }}"
+      vars:
+        raftpi_entry_notes: "{{ ansible_play_hosts | raftpi_entry_notes(hostvars) }}"
+      when: raftpi_entry_notes != []
+      run_once: true
+
     - name: Warn of what does not work well with the entries
       ansible.builtin.debug:
         msg: "{{ raftpi_entry_warnings }}"
