@@ -42,6 +42,8 @@ class Cause(Enum):
     """Why an activation ends."""
 
     TOLD_TO_STOP = auto()
+    STOPPED_BY_OWNER = auto()
+    MOVED = auto()
     NOT_RENEWED = auto()  # the lock may still be renewed later
     LOCK_LOST = auto()
     NO_LINK = auto()
@@ -60,6 +62,7 @@ class Outcome(NamedTuple):
 
 
 TOLD_TO_STOP = Outcome(Cause.TOLD_TO_STOP, "it was told to stop")
+STOPPED_BY_OWNER = Outcome(Cause.STOPPED_BY_OWNER, "the owner has stopped it")
 NOT_RENEWED = Outcome(Cause.NOT_RENEWED, "its lock was not renewed in time")
 LOCK_LOST = Outcome(Cause.LOCK_LOST, "its lock is lost")
 UNIT_SUCCEEDED = Outcome(Cause.UNIT_SUCCEEDED, "its unit has stopped")

@@ -12,6 +12,7 @@ from raftpi.client.core.caller import FOREVER_US
 from raftpi.errors import RaftpiError
 from raftpi.one_board import timing
 from raftpi.one_board.activation import (
+    STOPPED_BY_OWNER,
     TOLD_TO_STOP,
     Activation,
     Cause,
@@ -31,12 +32,21 @@ from raftpi.one_board.failures import (
 )
 from raftpi.one_board.interfaces import Board
 from raftpi.one_board.lock_request import LockRequest, RequestState
+from raftpi.one_board.placement import Placement
 from raftpi.one_board.record import Record
 from raftpi.one_board.timing import in_us
+from raftpi.one_board.wish_follower import WishFollower
+from raftpi.one_board.wishes import Wishes
 
 # Releases read this status of each other's holders.
 HOLDS = "runs here"
-LINK_POLL_US = 1_000_000
+# A board cannot tell whether the others are off, or only cut off.
+NO_MAJORITY = (
+    "waits for a majority. The other boards may still run it, so do not start it by hand. If they "
+    "stay off: unplug them, run `make boards-recover`, and let them return one at a time "
+    '("One board is left for a while" in docs/RECOVERY.md)'
+)
+POLL_US = 1_000_000
 # For what needs systemctl, or is not urgent.
 SLOW_POLL_US = 5_000_000
 # A standby keeps its place in the queue for this long without a link.
@@ -47,11 +57,13 @@ LEAVING_US = 5_000_000
 
 
 class State(Enum):
-    """A holder usually goes from CLEANING through CHECKING and STANDBY to HOLDING."""
+    """A holder usually goes from CLEANING through CHECKING, STANDBY and READING to HOLDING."""
 
     CLEANING = auto()  # it stops what an earlier process has left
     CHECKING = auto()  # it stays here while this board cannot run the service
+    STOPPED = auto()  # by the owner
     STANDBY = auto()  # it has asked for the lock
+    READING = auto()  # it has the lock, and must read the owner's wishes before it starts
     HOLDING = auto()  # it has an `Activation`
     PAUSING = auto()  # after a failure of the service, or a refusal of the cluster
     LEAVING = auto()
@@ -67,6 +79,7 @@ class Holder:
         board_name: str,
         board: Board,
         request_lock: Callable[[], LockRequest],
+        follower: WishFollower,
         log: Callable[[str], None],
     ) -> None:
         """`request_lock` returns a request that is under way. `log` gets lines for the journal."""
@@ -77,6 +90,9 @@ class Holder:
         self._board_name = board_name
         self._board = board
         self._request_lock = request_lock
+        self._follower = follower
+        self._placement = Placement(entry, board_name, follower)
+        self._wishes = Wishes()  # as this step knows them
         self._log = log
         self._request: LockRequest | None = None
         self._failures = Failures(entry.name, board_name)
@@ -100,11 +116,14 @@ class Holder:
 
     def step(self) -> int:
         """Do what is due, and return when to call this again. Raises what `Activation` does."""
+        self._take_wishes()
         check_us = FOREVER_US if self._check is None else self._check.step(self._board.now_us())
         steps = {
             State.CLEANING: self._clean,
             State.CHECKING: self._check_board,
+            State.STOPPED: self._stay_stopped,
             State.STANDBY: self._stand_by,
+            State.READING: self._read_wishes,
             State.HOLDING: self._hold,
             State.PAUSING: self._pause,
             State.LEAVING: self._leave,
@@ -122,12 +141,19 @@ class Holder:
         if self.state is State.PAUSING:
             self._due_us = self._retried_us
         self._failures.may_be_mended()
+        self._placement.may_be_mended()
         if self._check is not None:
             self._check.begin_anew()
         if self.state is State.HOLDING:
             with suppress(RaftpiError, OSError):
                 self._since_us = self._last_start_us()
             self._expect_start()
+
+    def _take_wishes(self) -> None:
+        before = self._wishes
+        self._wishes = self._follower.wishes or before
+        if not self._wishes.is_stopped and self._wishes.revision > before.revision:
+            self.retry()  # the owner has run `start`
 
     # --- the states -------------------------------------------------------------------------
 
@@ -139,19 +165,32 @@ class Holder:
     def _check_board(self) -> int:
         if self._is_told_to_stop:
             return self._begin_leaving()
+        if self._wishes.is_stopped:
+            self._tell(
+                f"is stopped by the owner, until `raftpi one-board start {self._entry.name}`"
+            )
+            return self._enter(State.STOPPED)
         now_us = self._board.now_us()
         if not self._has_link():
             self._tell(f"cannot run here: {self._no_link()}")
-            return now_us + LINK_POLL_US
+            return now_us + POLL_US
         if self._check is not None and (self._check.failure or not self._check.has_passed):
             self._tell(f"cannot run here: {self._check.failure or 'the check has not passed yet'}")
             return FOREVER_US
-        obstacle = None if self._board.unit is None else self._board.unit.obstacle()
+        obstacle = self._unit_obstacle()
         if obstacle is not None:
             self._tell(f"cannot run here: {obstacle}")
             return now_us + SLOW_POLL_US
+        if self._follower.wishes is None:  # a stopped service must write nothing
+            self._tell_silence(self._follower.silence)
+            return FOREVER_US
         self._request = self._request_lock()
         return self._enter(State.STANDBY)
+
+    def _stay_stopped(self) -> int:
+        if self._is_told_to_stop or not self._wishes.is_stopped:
+            return self._enter(State.CHECKING)
+        return FOREVER_US
 
     def _stand_by(self) -> int:
         assert self._request is not None
@@ -161,16 +200,47 @@ class Holder:
         if self._request.refusal is not None:
             return self._begin_pause(REFUSED_US, self._request.refusal)
         patience_us = 0 if state is RequestState.GRANTED else STANDBY_LINK_US
-        if self._lacks_link(patience_us) or (self._check is not None and self._check.failure):
-            self._end_request()
-            return self._enter(State.CHECKING)
+        has_failed = self._check is not None and self._check.failure is not None
+        if self._wishes.is_stopped or has_failed or self._lacks_link(patience_us):
+            return self._begin_anew()
         if state is RequestState.GRANTED:
-            return self._begin_holding()
+            return self._begin_reading()
         if state is RequestState.QUEUED:
             self._tell("waits for its turn")
         elif state is RequestState.NO_ANSWER:
-            self._tell(f"waits for the cluster: {self._request.silence}")
-        return FOREVER_US if self._board.address is None else self._board.now_us() + SLOW_POLL_US
+            self._tell_silence(self._request.silence)
+        if self._board.address is None:
+            return self._claim_if_due()
+        return min(self._claim_if_due(), self._board.now_us() + SLOW_POLL_US)
+
+    def _claim_if_due(self) -> int:
+        """Accept a move to this board, or take the service back to it."""
+        assert self._request is not None
+        now_us = self._board.now_us()
+        queued_us = self._request.queued_us
+        due_us = self._placement.due_us(self._wishes, now_us if queued_us is None else queued_us)
+        if now_us < due_us:
+            return due_us
+        if queued_us is None:
+            return now_us + POLL_US
+        # The holder stops because of this answer, so the board must still be able to take over.
+        if not self._has_link() or self._unit_obstacle() is not None:
+            return self._begin_anew()
+        self._placement.claim(self._wishes, now_us)
+        return now_us
+
+    def _read_wishes(self) -> int:
+        assert self._request is not None
+        if self._is_told_to_stop or self._request.left_s == 0:
+            return self._begin_anew()
+        if not self._follower.is_fresh:
+            self._tell_silence(self._follower.silence)
+            return self._board.now_us() + POLL_US
+        self._take_wishes()  # the answer may have come since this step began
+        if self._wishes.is_stopped or self._placement.pass_on(self._wishes) is not None:
+            return self._begin_anew()
+        self._activation = Activation(self._entry, self._board, self._request)
+        return self._enter(State.HOLDING)
 
     def _hold(self) -> int:
         activation = self._activation
@@ -178,6 +248,8 @@ class Holder:
             return self._end_holding(activation.outcome)
         if self._is_told_to_stop:
             activation.stop(TOLD_TO_STOP)
+        elif self._wishes.is_stopped:
+            activation.stop(STOPPED_BY_OWNER)
         before = activation.phase
         wake_us = activation.step()
         if activation.phase is Phase.RUNNING:
@@ -191,7 +263,8 @@ class Holder:
         return wake_us
 
     def _pause(self) -> int:
-        if self._is_told_to_stop or self._board.now_us() >= self._due_us:
+        is_over = self._board.now_us() >= self._due_us
+        if is_over or self._is_told_to_stop or self._wishes.is_stopped:
             return self._enter(State.CHECKING)
         return self._due_us
 
@@ -209,10 +282,13 @@ class Holder:
         self._since_us = self._board.now_us()
         return self._since_us
 
-    def _begin_holding(self) -> int:
-        assert self._request is not None
-        self._activation = Activation(self._entry, self._board, self._request)
-        return self._enter(State.HOLDING)
+    def _begin_anew(self) -> int:
+        self._end_request()
+        return self._enter(State.CHECKING)
+
+    def _begin_reading(self) -> int:
+        self._follower.refresh()
+        return self._enter(State.READING)
 
     def _end_holding(self, outcome: Outcome) -> int:
         self._other_device = None
@@ -223,13 +299,14 @@ class Holder:
             outcome = outcome._replace(cause=Cause.NEVER_STARTED)
         if outcome.cause in OWN_FAILURES:
             self._failed_us = self._board.now_us()
-            self._failures.add(Failure(outcome, self._failed_us, self._activation.ran_us))
+            failure = Failure(outcome, self._failed_us, self._activation.ran_us)
+            self._failures.add(failure)
+            self._placement.has_failed(failure)
             return self._begin_pause(self._failures.pause_us, outcome.reason)
         self._tell(f"has ended here: {outcome.reason}")
         if outcome.cause is Cause.NOT_RENEWED:
-            return self._begin_holding()  # if a renewal still comes, nothing has to be written
-        self._end_request()
-        return self._enter(State.CHECKING)
+            return self._begin_reading()  # if a renewal still comes, nothing has to be written
+        return self._begin_anew()
 
     def _begin_pause(self, pause_us: int, reason: str) -> int:
         self._end_request()
@@ -279,6 +356,8 @@ class Holder:
 
     def _reason_to_give_way(self) -> Outcome | None:
         assert self._request is not None
+        if board_name := self._placement.pass_on(self._wishes):
+            return Outcome(Cause.MOVED, f"it moves to {board_name}")
         # Up to then, a missing link is a gap like any other, which the lock may outlast.
         if self._lacks_link(in_us(timing.usable_s(self._entry, self._request.ttl_s))):
             return Outcome(Cause.NO_LINK, self._no_link())
@@ -319,7 +398,10 @@ class Holder:
         # A start that waits for other units has not changed the unit yet.
         return max(self._since_us, self._board.unit.changed_us())
 
-    # --- the link ---------------------------------------------------------------------------
+    # --- the board --------------------------------------------------------------------------
+
+    def _unit_obstacle(self) -> str | None:
+        return None if self._board.unit is None else self._board.unit.obstacle()
 
     def _has_link(self) -> bool:
         if self._board.address is None or self._board.address.has_link():
@@ -341,6 +423,8 @@ class Holder:
 
     def _settled_us(self) -> int:
         """Return from when on this board knows whether the service works, or FOREVER_US."""
+        if self.state is State.STOPPED:
+            return self._since_us
         if self._failed_us >= self._retried_us and self._has_finding():
             return self._failed_us
         return self._steady_us()
@@ -360,6 +444,8 @@ class Holder:
 
     def _findings(self) -> list[Finding]:
         name = self._entry.name
+        if self.state is State.STOPPED:
+            return []
         findings = self._failures.findings()
         if self._board.unit is None and self._check is not None and self._check.failure:
             how = "fails" if self._check.has_passed else "has never passed"
@@ -372,6 +458,10 @@ class Holder:
             )
             findings.append(Finding(FindingKind.ADDRESS_CONFLICT, text, FOREVER_US))
         return findings
+
+    def _tell_silence(self, silence: str | None) -> None:
+        if silence is not None:
+            self._tell(f"{NO_MAJORITY}. The cause: {silence}")
 
     def _tell(self, status: str) -> None:
         if status != self.status:

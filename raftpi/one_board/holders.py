@@ -11,11 +11,12 @@ if TYPE_CHECKING:
 def holders(client: "Client") -> dict[str, str]:
     """Return the board of each entry that has one. Raises what `Client.locks` does."""
     return {
-        _printable(lock.name[len(PREFIX) :]): _printable(lock.value)
+        printable(lock.name[len(PREFIX) :]): printable(lock.value)
         for lock in client.locks(PREFIX)
         if lock.token
     }
 
 
-def _printable(data: bytes) -> str:
+def printable(data: bytes) -> str:
+    """Return a name from the store as text without control characters."""
     return "".join(one if one.isprintable() else "?" for one in data.decode(errors="replace"))

@@ -1,8 +1,4 @@
-"""One request of a holder for the lock of its service, from the queue to the release.
-
-Its calls are as `client/core/caller.py` describes them. A thread makes them on a board, and the
-tests make them on virtual time.
-"""
+"""One request of a holder for the lock of its service, from the queue to the release."""
 
 from collections.abc import Callable, Iterator
 from enum import Enum, auto
@@ -12,14 +8,10 @@ from raftpi.client.core.caller import FOREVER_US, Caller, Steps
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lease_rules import LockClaim
 from raftpi.errors import RaftpiError, Timeout, Unavailable
-from raftpi.one_board import PREFIX, timing
+from raftpi.one_board import PREFIX, calls, timing
+from raftpi.one_board.calls import RETRY_US, TIMEOUT_US, Call
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.timing import in_us
-
-TIMEOUT_US = 15_000_000
-RETRY_US = 500_000
-
-Call = Callable[[Caller, RenewedLeases], Steps[None]]
 
 
 class RequestState(Enum):
@@ -58,6 +50,7 @@ class LockRequest:
         self._now_us = now_us
         self._on_change = on_change
         self._claim: LockClaim | None = None
+        self._queued_us = 0
         self._is_ended = False
         self._wake: Callable[[], None] = lambda: None
 
@@ -76,6 +69,14 @@ class LockRequest:
         if claim is None or self.state is not RequestState.GRANTED or self._is_ended:
             return 0.0
         return claim.lease.left_us(self._now_us()) / 1e6
+
+    @property
+    def queued_us(self) -> int | None:
+        """Since when the cluster has had this request in its queue, if it has."""
+        claim = self._claim
+        if self.state is RequestState.QUEUED and claim is not None and claim.request:
+            return self._queued_us
+        return None
 
     def end(self) -> None:
         """Leave the queue or release the lock, without waiting. Nothing may use it any more."""
@@ -100,7 +101,7 @@ class LockRequest:
     def _acquire(self, caller: Caller, leases: RenewedLeases) -> Steps[None]:
         self._wake = caller.wake
         try:
-            yield from self._until_given_up(caller, self._ask(caller, leases))
+            yield from self._wait_for_grant(caller, leases)
         except (Timeout, Unavailable) as error:
             self.silence = str(error)
             self._enter(RequestState.NO_ANSWER)
@@ -109,6 +110,12 @@ class LockRequest:
         except RaftpiError as error:
             self.refusal = str(error)
             self._enter(RequestState.REFUSED)
+
+    def _wait_for_grant(self, caller: Caller, leases: RenewedLeases) -> Steps[None]:
+        asking = self._ask(caller, leases)
+        yield from calls.until(lambda: self._is_ended or self._has_lost_claim(), asking)
+        if self.state is not RequestState.GRANTED and not self._is_ended:
+            raise Unavailable("its place in the queue is lost")
 
     def _ask(self, caller: Caller, leases: RenewedLeases) -> Steps[None]:
         yield from check_membership(caller, self._board_name)
@@ -123,21 +130,12 @@ class LockRequest:
 
     def _queued(self, claim: LockClaim) -> None:
         self._claim = claim
+        self._queued_us = self._now_us()
         self._enter(RequestState.QUEUED)
 
-    def _until_given_up(self, caller: Caller, steps: Steps[None]) -> Steps[None]:
-        """Make a call, but leave it after `end`. Raises Unavailable if the lease is lost."""
-        try:
-            until_us = next(steps)
-            while not self._is_ended:
-                claim = self._claim
-                if claim is not None and not claim.lease.is_trusted(caller.now_us()):
-                    raise Unavailable(f"its place in the queue is lost: {claim.lease.loss}")
-                until_us = steps.send((yield until_us))
-        except StopIteration:
-            return
-        finally:
-            steps.close()
+    def _has_lost_claim(self) -> bool:
+        claim = self._claim
+        return claim is not None and not claim.lease.is_trusted(self._now_us())
 
     def _release(self, caller: Caller, leases: RenewedLeases) -> Steps[None]:
         """Give up the claim, and tell the cluster, however long that takes.
@@ -166,8 +164,7 @@ class LockRequest:
 
     def _sleep(self, caller: Caller, until_us: int) -> Steps[None]:
         self._wake = caller.wake
-        while caller.now_us() < until_us and not (self._is_ended or caller.is_closing()):
-            yield until_us
+        yield from calls.until(lambda: self._is_ended, calls.sleep(caller, until_us))
 
     def _enter(self, state: RequestState) -> None:
         self.state = state

@@ -12,8 +12,10 @@ from raftpi.health.problem import Problem
 from raftpi.one_board import PREFIX
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.failures import FindingKind
+from raftpi.one_board.holders import printable
 from raftpi.one_board.job_problems import job_problems
 from raftpi.one_board.record import read_record, record_path
+from raftpi.one_board.wishes import wishes_in
 from raftpi.system import clock
 
 # A result stays in the verdict for two minutes, so it must be more than a move.
@@ -74,12 +76,22 @@ def _lasting(client: Client, entries: Sequence[Entry], members: Sequence[str]) -
 
 def _look(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> Iterator[Problem]:
     locks = {lock.name: lock for lock in client.locks(PREFIX) if lock.token}
+    keys = client.list(PREFIX)
     for entry in entries:
         name, lock = entry.name, locks.get((PREFIX + entry.name).encode())
+        wishes = wishes_in(keys, name)
         boards = list(filter(entry.is_for, members))
         remedy = f"see `systemctl status raftpi-holder@{name}` on {', '.join(boards)}"
-        if entry.calendar:
-            yield from job_problems(client, entry, remedy, is_running=lock is not None)
+        if wishes.is_stopped:
+            if lock is not None:
+                board = printable(lock.value)
+                reason = f"{name} is stopped by the owner, but {board} still holds its lock"
+                yield Problem(f"stop_ignored:{name}", reason, "upgrade it with `make boards`")
+        elif entry.calendar:
+            for problem in job_problems(client, entry, remedy, is_running=lock is not None):
+                # Just after `start`, the timers have not made up the missed run yet.
+                if problem.kind != "job_overdue" or wishes.revision == 0:
+                    yield problem
         elif lock is None:
             yield Problem(f"no_holder:{name}", f"{name} runs on no board", remedy)
         elif not lock.waiting_count and len(entry.boards or members) > 1:

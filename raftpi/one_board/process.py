@@ -12,8 +12,9 @@ from raftpi.client import Client
 from raftpi.client.tools.own_calls import make_lease_call
 from raftpi.config.file import Config
 from raftpi.errors import RaftpiError, UsageError
-from raftpi.one_board.activation import TOLD_TO_STOP, Activation, Cause, Phase
+from raftpi.one_board.activation import STOPPED_BY_OWNER, TOLD_TO_STOP, Activation, Cause, Phase
 from raftpi.one_board.address import Address
+from raftpi.one_board.calls import Call
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.holder import HOLDS, Holder, State
 from raftpi.one_board.interfaces import Board, HeldLock
@@ -22,6 +23,8 @@ from raftpi.one_board.lock_request import LockRequest
 from raftpi.one_board.record import Record, record_path, write_record
 from raftpi.one_board.shell_check import ShellCheck
 from raftpi.one_board.systemd_unit import SystemdUnit
+from raftpi.one_board.wish_follower import WishFollower
+from raftpi.one_board.wishes import StoppedByOwner
 from raftpi.system import clock
 from raftpi.system.systemd import SystemdNotifier, send_datagram, watchdog_us
 
@@ -46,8 +49,6 @@ class Process:
             address=Address(entry.address) if entry.address else None,
             check=ShellCheck(entry.check, self._wake) if entry.check else None,
         )
-        self._client: Client | None = None
-        self._request: LockRequest | None = None
         self._record: Record | None = None
         if not entry.calendar:  # a job that has not begun yet ends by a signal
             self._catch(signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
@@ -58,11 +59,13 @@ class Process:
         self._notifier = SystemdNotifier(notify, interval_us, log)
         self._notifier.ready(clock.now_us())
 
-    def serve(self, connect: Callable[[], Client]) -> None:
+    def serve(self, client: Client) -> None:
         """Take turns with the other boards until SIGTERM or SIGINT. SIGHUP ends a pause."""
-        request_lock = partial(self._request_lock, connect)
+        request_lock = partial(self._request_lock, client)
         with self._exiting_at_errors():
-            holder = Holder(self._entry, self._config.me.name, self._board, request_lock, self._say)
+            follower = self._follow_wishes(client)
+            name = self._config.me.name
+            holder = Holder(self._entry, name, self._board, request_lock, follower, self._say)
             while True:
                 wake_us = holder.step()
                 if holder.state is State.ENDED:
@@ -75,21 +78,28 @@ class Process:
                 elif number is not None:
                     holder.stop()
         record_path(self._config, self._entry.name).unlink(missing_ok=True)
-        if self._client is not None:
-            self._client.close()
 
-    def run_job(self, lock: HeldLock) -> int:
-        """Run the unit to its end, and return 0. Raises RaftpiError unless it succeeds."""
+    def run_job(self, client: Client, lock: HeldLock) -> int:
+        """Run the unit to its end, and return 0.
+
+        Raises StoppedByOwner, or RaftpiError if it does not succeed.
+        """
         self._catch(signal.SIGTERM, signal.SIGINT)
         self._notifier.set_status(HOLDS)
         self._say(HOLDS)
+        follower = self._follow_wishes(client)
         activation = Activation(self._entry, self._board, lock)
         with self._exiting_at_errors():
             while activation.phase is not Phase.ENDED:
                 if self._sleep(activation.step()) is not None:
                     activation.stop(TOLD_TO_STOP)
-        if activation.outcome.cause is not Cause.UNIT_SUCCEEDED:
-            raise RaftpiError(f"{self._entry.name}: {activation.outcome.reason}")
+                if follower.wishes is not None and follower.wishes.is_stopped:
+                    activation.stop(STOPPED_BY_OWNER)
+        cause, reason = activation.outcome
+        if cause is Cause.STOPPED_BY_OWNER:
+            raise StoppedByOwner(f"{self._entry.name}: {reason}")
+        if cause is not Cause.UNIT_SUCCEEDED:
+            raise RaftpiError(f"{self._entry.name}: {reason}")
         return 0
 
     @contextmanager
@@ -103,26 +113,26 @@ class Process:
             finally:
                 os._exit(1)
 
-    def _request_lock(self, connect: Callable[[], Client]) -> LockRequest:
-        # The cause of a refusal may have been mended in the configuration, or by a new key.
-        was_refused = self._request is not None and self._request.refusal is not None
-        if self._client is not None and was_refused:
-            self._client.close()
-            self._client = None
-        if self._client is None:
-            self._client = connect()
+    def _follow_wishes(self, client: Client) -> WishFollower:
+        follower = WishFollower(self._entry.name, self._wake)
+        self._start_thread(client, follower.calls())
+        return follower
+
+    def _request_lock(self, client: Client) -> LockRequest:
         timing_name = self._config.cluster.timing_name
         request = LockRequest(
             self._entry, self._config.me.name, timing_name, clock.now_us, self._wake
         )
-        self._request = request
-        threading.Thread(target=self._make_calls, args=(self._client, request), daemon=True).start()
+        self._start_thread(client, request.calls())
         return request
 
-    def _make_calls(self, client: Client, request: LockRequest) -> None:
-        with self._exiting_at_errors(), suppress(UsageError):  # the client is closed
-            for call in request.calls():
-                make_lease_call(client, call)
+    def _start_thread(self, client: Client, calls: Iterator[Call]) -> None:
+        def make_calls() -> None:
+            with self._exiting_at_errors(), suppress(UsageError):  # the client is closed
+                for call in calls:
+                    make_lease_call(client, call)
+
+        threading.Thread(target=make_calls, daemon=True).start()
 
     def _store(self, record: Record) -> None:
         if record != self._record:

@@ -1,7 +1,10 @@
 """The arguments of the commands that run or check the services of one board."""
 
-from raftpi.cli.parser import Commands, Group, Parser, add_printing, bare_command
+from raftpi.cli.parser import Commands, Group, Parser, add_printing, bare_command, command, seconds
 from raftpi.client.find_cluster import BOARD_CONFIG
+
+# The lock of a dead board ends within this time, unless the service has a long time to stop.
+WISH_WAIT_S = 90.0
 
 
 def add_node(commands: Commands) -> None:
@@ -84,6 +87,23 @@ def add_one_board(commands: Commands) -> None:
         example = f"sudo raftpi one-board {name} {words}".rstrip()
         return bare_command(actions, name, text, example, f"raftpi.cli.commands.{module}:{name}")
 
+    def wish(name: str, text: str, words: str) -> Parser:
+        example = f"raftpi one-board {name} {words}"
+        parser = command(actions, name, text, example, f"raftpi.cli.commands.control:{name}")
+        parser.add_argument("name", metavar="NAME", help="an entry of raftpi_one_board")
+        parser.add_argument(
+            "--wait",
+            type=seconds,
+            default=WISH_WAIT_S,
+            metavar="SECONDS",
+            help=f"how long to wait until it has happened (default: {WISH_WAIT_S:g})",
+        )
+        return parser
+
+    wish("stop", "stop a service or job on all boards, until `start`", "heater")
+    wish("start", "end a stop, and the pauses after failures", "heater")
+    move = wish("move", "move a service to a standby", "mosquitto pi1")
+    move.add_argument("board", metavar="BOARD", help="the name of that board")
     apply = action("apply", "install the entries of a file on this board", "one-board.toml")
     apply.add_argument(
         "file", metavar="FILE", nargs="?", help="default: /etc/raftpi/one-board.toml"

@@ -13,7 +13,17 @@ from raftpi.client.find_cluster import from_config
 from raftpi.client.tools.own_calls import make_call
 from raftpi.config.file import load_config
 from raftpi.errors import ConfigurationError, Refused, UsageError
-from raftpi.one_board import FILE_NAME, PREFIX, calendar, installation, job, retry, timing, units
+from raftpi.one_board import (
+    FILE_NAME,
+    PREFIX,
+    calendar,
+    installation,
+    job,
+    retry,
+    timing,
+    units,
+    wishes,
+)
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.lock_request import check_membership
 from raftpi.one_board.process import Process
@@ -34,7 +44,8 @@ def run(arguments: Namespace) -> int:
         installation.check_entries([entry], config)
     process = Process(entry, config, print_note)
     if not entry.calendar:
-        process.serve(partial(_connect, arguments))
+        with _connect(arguments) as client:
+            process.serve(client)
         return 0
     if obstacle := units.unit_obstacle(entry.unit):
         raise Refused(obstacle)
@@ -46,9 +57,9 @@ def run(arguments: Namespace) -> int:
         if client.get(lock.name) is None:  # a new job waits for its first time
             first = job.new_run(entry.calendar)._replace(is_done=True)
             client.put(lock.name, first.text(), revision=0)
-        return (
-            job.run_if_due(client, lock, entry.calendar, board, partial(process.run_job, lock)) or 0
-        )
+        attempt = partial(process.run_job, client, lock)
+        result = job.run_if_due(client, lock, entry.calendar, board, attempt)
+    return 0 if isinstance(result, job.Skipped) else result
 
 
 def trigger(arguments: Namespace) -> int:
@@ -59,11 +70,15 @@ def trigger(arguments: Namespace) -> int:
     if obstacle := units.unit_obstacle(entry.unit):
         raise Refused(obstacle)
     with _connect(arguments) as client:
+        if wishes.is_stopped(client, entry.name):
+            raise Refused(
+                f"{entry.name} is stopped. First run `raftpi one-board start {entry.name}`"
+            )
         lock = client.lock(PREFIX + entry.name, value=board)
         if not lock.acquire(blocking=False):
             raise Refused(f"{entry.name} is running already; see `raftpi status`")
         with lock:
-            client.put(lock.name, job.new_run(entry.calendar).text())
+            job.make_due(client, lock.name_text, entry.calendar)
     units.systemctl("restart", units.Units(entry.name).holder)
     print_line(f"{entry.name} is due now; see `journalctl -fu {entry.name}`")
     return 0

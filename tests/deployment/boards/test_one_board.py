@@ -7,6 +7,7 @@ import signal
 import textwrap
 import time
 from contextlib import ExitStack, contextmanager
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -345,10 +346,89 @@ def test_a_restart_that_waits_for_ever_gives_way(observer):
 
 
 @pytest.mark.soak
+def test_a_move_interrupts_a_client_for_at_most_five_seconds(household, observer, table):
+    publish = f"mosquitto_pub -h {ADDRESS} -q 1 -t t -n"
+    loop = f"while :; do timeout 1 {publish} 2>/dev/null && date +%s.%N; sleep 0.1; done"
+    with household.laptop.start(loop) as client:
+        client.wait_for(r"\d\.\d+\n")
+        for step in (1, 2, 2):
+            target = BOARDS[(BOARDS.index(observer.holder()) + step) % len(BOARDS)]
+            said = household.laptop.run(f"{RAFTPI} one-board move mosquitto {target.name}")
+            assert f"has moved to {target.name}" in said
+            assert observer.holder() == target
+        ended_s = time.time()
+        while float(client.text.split()[-2]) < ended_s:
+            assert client.is_running()
+        times_s = [float(word) for word in client.text.split()[:-1]]
+    longest_s = max(later - earlier for earlier, later in pairwise(times_s))
+    table.add("longest pause of an MQTT client in three moves", [longest_s], unit="s")
+    assert longest_s <= 5
+
+
+@pytest.mark.soak
+def test_a_stop_outlasts_a_power_cut_and_make_boards(household, observer, tmp_path):
+    laptop = household.laptop
+    before = run_count()
+    for board in BOARDS:
+        board.path("/run/hang").touch()
+    BOARDS[0].run("raftpi", "one-board", "trigger", "photo-backup")
+    wait_until(lambda: run_count() > before, "the job runs", 60, poll_s=1)
+    for name in ("heater", "photo-backup"):
+        assert f"{name} is stopped" in laptop.run(f"{RAFTPI} one-board stop {name}")
+    assert not observer.look()["heat"]
+    assert "activating" not in BOARDS[0].attempt("systemctl", "is-active", "photo-backup").stdout
+    count = len(observer.history["heat"])
+    observer.history["heat"].append(None)
+    for board in BOARDS:
+        home_network.cut_power(board)
+    for board in BOARDS:
+        board.power_on()
+    observer.holder()
+    wait_for_names()
+    assert "The cluster is healthy" in laptop.run("make boards")
+    assert "heater is stopped by the owner" in laptop.run(f"{RAFTPI} status")
+    with laptop.start(f"make boards YES=1 raftpi_wheel={old_wheel(laptop, tmp_path)}") as terminal:
+        assert terminal.finish() != 0
+        assert "raftpi one-board start" in terminal.text
+    assert (observer.history["heat"][count:], run_count()) == ([None], before + 1)
+    for name in ("heater", "photo-backup"):
+        laptop.run(f"{RAFTPI} one-board start {name}")
+    assert observer.look()["heat"]
+
+
+@pytest.mark.soak
+def test_one_board_is_left_and_both_others_return_while_it_is_cut_off(household):
+    laptop, observer = household.laptop, Observer(BOARDS, ADDRESS)
+    left, *lost = BOARDS
+    for board in lost:
+        home_network.cut_power(board)
+    status = ("systemctl", "show", "--property=StatusText", HOLDER)
+    wait_until(lambda: "make boards-recover" in left.run(*status), "advice", MOVE_LIMIT_S, 2)
+    laptop.run(f"make boards-recover raftpi_lost={','.join(board.name for board in lost)}")
+    assert observer.holder("heat") == left
+    # Against the manual's advice. The two are a majority of the old cluster.
+    with cable_pulled(left):
+        for board in lost:
+            board.power_on()
+        observer.holder("heat", without=left)
+        assert len(observer.look()["heat"]) == 2
+    wait_until(lambda: observer.look()["heat"] == {left}, "they have ended", MOVE_LIMIT_S, 1)
+    wait_for_names()
+    with observer.watching():
+        laptop.run("make boards YES=1")
+        observer.wait_for_standbys()
+
+
+def old_wheel(laptop, directory):
+    """Give the laptop the wheel of the last release, and return its path there."""
+    wheel = shutil.copy(release_wheel(RELEASES[-1], directory), laptop.home)
+    return f"{HOME}/{Path(wheel).name}"
+
+
+@pytest.mark.soak
 def test_holders_of_the_last_release_and_of_this_one_take_turns(household, observer, tmp_path):
     laptop = household.laptop
-    wheel = shutil.copy(release_wheel(RELEASES[-1], tmp_path), laptop.home)
-    laptop.answer(f"make boards raftpi_wheel={HOME}/{Path(wheel).name}", "y")
+    laptop.answer(f"make boards raftpi_wheel={old_wheel(laptop, tmp_path)}", "y")
     laptop.run(f"make boards-upgrade ARGS='--limit {BOARDS[0].name}'")
     observer.wait_for_standbys()
     records = [one.path("/run/raftpi-one-board/mosquitto/record.json") for one in BOARDS]
@@ -356,6 +436,10 @@ def test_holders_of_the_last_release_and_of_this_one_take_turns(household, obser
     # The queue has a fixed order, so each of the three hands over once.
     moved_from = {signal_holders(observer, "STOP", "main")["mosquitto"] for _ in BOARDS}
     assert moved_from == set(BOARDS)
+    refusal = laptop.run(
+        f"{RAFTPI} one-board move mosquitto pi11", fails=observer.holder() != BOARDS[0]
+    )
+    assert "has moved" not in refusal
     assert "The cluster is healthy" in laptop.run("make boards")
     observer.publish(LAPTOP)
 

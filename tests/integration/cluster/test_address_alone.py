@@ -142,3 +142,30 @@ def test_an_address_moves_and_is_never_on_two_boards(boards):
     assert "runs here" not in boards.holder_log(3)
     boards.ip(3, f"address add {SERVER}/32 dev lo")
     boards.wait_for_owner(3)
+
+
+def test_the_owner_moves_stops_and_starts_it(boards):
+    def raftpi(*words):
+        command = [sys.executable, "-m", "raftpi", *words, f"--config={boards.home(3)}/raftpi.toml"]
+        done = subprocess.run(
+            [*boards.network.prefix(3), *command], capture_output=True, text=True, check=False
+        )
+        return done.returncode, done.stdout + done.stderr
+
+    for board in BOARDS:
+        boards.ip(board, f"address add {SERVER}/32 dev lo")
+    boards.start_holder(1)
+    boards.wait_for_owner(1)
+    boards.add_standby(2)
+    boards.add_standby(3)
+
+    assert raftpi("one-board", "move", "dns", "pi3") == (0, "dns has moved to pi3\n")
+    assert boards.owner() == 3
+    assert "runs here" not in boards.holder_log(2), "it was first in the queue"
+
+    assert raftpi("one-board", "stop", "dns")[0] == 0
+    assert boards.owner() is None
+    assert "dns is stopped by the owner" in raftpi("status")[1]
+
+    said = raftpi("one-board", "start", "dns")
+    assert said == (0, f"dns has started on pi{boards.owner()}\n")

@@ -5,15 +5,20 @@ and the service are models, which take the longest times that docs/RAFT.md allow
 checks that no other board has the unit or the address.
 """
 
+from contextlib import suppress
 from functools import partial
 
-from raftpi.client.core import lease_calls
+from raftpi.client.core import key_value_calls, lease_calls
 from raftpi.client.core.caller import FOREVER_US
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.coordination import COORDINATION_LEVEL
+from raftpi.errors import Timeout, Unavailable
+from raftpi.one_board import wishes
 from raftpi.one_board.holder import Holder, State
 from raftpi.one_board.interfaces import Board
 from raftpi.one_board.lock_request import LockRequest, RequestState
+from raftpi.one_board.placement import MOVE_TTL_US
+from raftpi.one_board.wish_follower import WishFollower
 from raftpi.raft.configuration import PROFILES, Timing
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -50,6 +55,12 @@ class Rig:
         self.lines = []
         self.boards = [RigBoard(self, number, drift_ppm) for number in (1, 2, 3)]
         self.cluster.elect()
+        self.laptop = ClientMachine(
+            self.cluster, DriftingClock(), self.rng.stream("laptop"), loss=0
+        )
+        self.laptop.start()
+        # From the answer to a stop until the owner asks for the start.
+        self.is_stopped = False
 
     def start(self):
         """Start the holders."""
@@ -126,8 +137,41 @@ class Rig:
 
         return self.until(have_all_returned, limit_s)
 
+    def stop_service(self):
+        """Write what `raftpi one-board stop` does."""
+        self._write(wishes.WISH, wishes.wish_text(is_stopped=True))
+        self.is_stopped = True
+
+    def start_service(self):
+        self.is_stopped = False
+        for board in self.boards:
+            if board.request is not None:
+                board.request.was_granted_during_stop = False
+        self._write(wishes.WISH, wishes.wish_text(is_stopped=False))
+
+    def ask_for_move(self, board):
+        self._write(wishes.MOVE, wishes.Move(board.name, is_accepted=False).text(), MOVE_TTL_US)
+
+    def _write(self, part, text, ttl_us=0):
+        key = wishes.key_of(self.entry.name, part).encode()
+        caller = VirtualCaller(self.laptop)
+        revisions = []
+
+        def write():
+            while not revisions:
+                if ttl_us:
+                    call = lease_calls.put(caller, key, text.encode(), None, 0, ttl_us, us(600))
+                else:
+                    call = key_value_calls.put(caller, key, text, None, us(600))
+                with suppress(Timeout, Unavailable):
+                    revisions.append((yield from caller.call(call)))
+
+        caller.start(write())
+        self.until(lambda: revisions, 600)
+
     def check_alone(self, board):
-        """Fail if a board other than this one has the unit or the address."""
+        """Fail if another board has the unit or the address, or if this one ignores a stop."""
+        assert not (self.is_stopped and board.request.was_granted_during_stop), "it is stopped"
         for other in self.boards:
             if other is not board and other.has_anything():
                 raise AssertionError("\n".join([*self.lines[-30:], f"also on {other.name}"]))
@@ -250,7 +294,11 @@ class RigBoard:
         check = CheckModel(self) if self.rig.entry.check else None
         parts = Board(self.machine.local_us, self, self.unit, self.address, check)
         request_lock = partial(self._request_lock, name or self.name)
-        self.holder = Holder(self.rig.entry, self.name, parts, request_lock, self._log)
+        self.follower = WishFollower(self.rig.entry.name, self.wake)
+        self._make_calls(self.follower.calls())
+        self.holder = Holder(
+            self.rig.entry, self.name, parts, request_lock, self.follower, self._log
+        )
         self.wake()
 
     def after_in_this_process(self, time_s, action):
@@ -270,11 +318,13 @@ class RigBoard:
                 raise Killed
 
     def _request_lock(self, name):
-        rig, leases = self.rig, self._leases
-        self.request = _CheckedRequest(self, rig.entry, name, rig.timing)
-        caller = VirtualCaller(self.machine)
-        caller.start(_in_turn(caller, (call(caller, leases) for call in self.request.calls())))
+        self.request = _CheckedRequest(self, self.rig.entry, name, self.rig.timing)
+        self._make_calls(self.request.calls())
         return self.request
+
+    def _make_calls(self, calls):
+        caller = VirtualCaller(self.machine)
+        caller.start(_in_turn(caller, (call(caller, self._leases) for call in calls)))
 
     def _wake_at(self, when_us):
         if when_us < self._wake_us:
@@ -349,6 +399,13 @@ class _CheckedRequest(LockRequest):
     def __init__(self, board, entry, name, timing):
         super().__init__(entry, name, timing, board.machine.local_us, board.wake)
         self._board = board
+        # Such a board must never start: the command `stop` may have seen that nobody has the lock.
+        self.was_granted_during_stop = False
+
+    def _enter(self, state):
+        if state is RequestState.GRANTED:
+            self.was_granted_during_stop = self._board.rig.is_stopped
+        super()._enter(state)
 
     def end(self):
         if self.state is RequestState.GRANTED:

@@ -72,7 +72,7 @@ def config(tmp_path):
 def test_the_regular_check_reports_what_a_holder_has_found(config, tmp_path, monkeypatch):
     monkeypatch.setattr(problems, "SECOND_LOOK_S", 0)
     (tmp_path / "file").write_text("heater = {}")
-    client = SimpleNamespace(locks=lambda _: [])
+    client = SimpleNamespace(locks=lambda _: [], list=lambda _: [])
 
     def ids_with(*findings):
         write_record(record_path(config, "heater"), Record(0, 0, findings))

@@ -2,13 +2,14 @@
 
 import pytest
 
+from raftpi.one_board import placement
 from raftpi.one_board.entries import Entry
 from tests.support.soak import soak_size
 from tests.unit.one_board.rig import Rig
 
 ENTRIES = (
     Entry("broker", "broker.service", address="192.168.1.50", check="true", stop_s=1),
-    Entry("heater", "heater.service", stop_s=2),
+    Entry("heater", "heater.service", stop_s=2, prefer="pi2"),
     Entry("dns", address="192.168.1.53", check="true"),
     Entry("broker", "broker.service", address="192.168.1.50"),
 )
@@ -49,16 +50,36 @@ def inject(rig):
             rig.after(lasts_s, lost.connect)
 
 
+def wish(rig):
+    """Let the owner stop, start or move the service, or do nothing."""
+    if rig.is_stopped and rig.rng.happens(0.5):
+        rig.start_service()
+    elif rig.rng.happens(0.1):
+        rig.stop_service()
+    elif rig.rng.happens(0.3):
+        rig.ask_for_move(rig.rng.pick(rig.boards))
+        rig.run(0.2 * rig.rng.random())
+
+
+@pytest.fixture(autouse=True)
+def quick_returns(monkeypatch):
+    """Let the preferred board take the service back among the faults of a short run."""
+    monkeypatch.setattr(placement, "STEADY_STANDBY_US", 3_000_000)
+    monkeypatch.setattr(placement, "AFTER_FAILURE_US", 3_000_000)
+
+
 def run_with_faults(seed):
     timing = "wired" if seed % 3 == 0 else "wifi"
     rig = Rig(ENTRIES[seed % len(ENTRIES)], timing, seed, DRIFT_PPM).start()
     rig.settle()
     for _ in range(FAULT_COUNT):
+        wish(rig)
         inject(rig)
         rig.run(rig.rng.pick((2, 15, 40)) * rig.rng.random())
     for board in rig.boards:
         board.service = type(board.service)()
         board.pause_probability = 0
+    rig.start_service()
     rig.run(40)
     rig.settle()
     return rig

@@ -1,0 +1,30 @@
+"""What the calls of a holder share. They are as `client/core/caller.py` describes them."""
+
+from collections.abc import Callable
+
+from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.lease_calls import RenewedLeases
+
+TIMEOUT_US = 15_000_000
+RETRY_US = 500_000
+
+# A thread makes these on a board, and the tests make them on virtual time.
+Call = Callable[[Caller, RenewedLeases], Steps[None]]
+
+
+def until(is_over: Callable[[], bool], steps: Steps[object]) -> Steps[None]:
+    """Make a call, but leave it as soon as `is_over()`."""
+    try:
+        until_us = next(steps)
+        while not is_over():
+            until_us = steps.send((yield until_us))
+    except StopIteration:
+        return
+    finally:
+        steps.close()
+
+
+def sleep(caller: Caller, until_us: int) -> Steps[None]:
+    """Wait until this time, or until the client is closed."""
+    while caller.now_us() < until_us and not caller.is_closing():
+        yield until_us

@@ -1,0 +1,239 @@
+"""Stop, start and move an entry from any computer, and wait until that has happened."""
+
+import time
+from collections.abc import Callable
+from typing import NamedTuple, TypeVar
+
+from raftpi.client import Client, Delete, Put
+from raftpi.coordination import LockState
+from raftpi.errors import Refused, Timeout, Unavailable, UsageError
+from raftpi.health.cluster_health import without_removed
+from raftpi.one_board import PREFIX, wishes
+from raftpi.one_board.entries import NAME
+from raftpi.one_board.holders import printable
+from raftpi.one_board.placement import MOVE_TTL_US
+from raftpi.one_board.wishes import MOVE, RETURNS, WISH, Move, key_of
+from raftpi.status import NodeStatus
+from raftpi.system import clock
+
+T = TypeVar("T")
+
+FIRST_RELEASE = (0, 6)
+POLL_S = 0.2
+ACCEPT_S = 10.0
+# A holder whose service fails at its start has released the lock by then.
+STARTED_S = 4.0
+# The key that says "started" outlasts the next look of a job's timer, which makes up a missed run.
+START_TTL_S = 1200.0
+
+
+class Survey(NamedTuple):
+    """What the members say. `services` and `jobs` come from their regular checks."""
+
+    members: list[str]
+    silent: list[str]
+    older: list[str]
+    services: set[str]
+    jobs: set[str]
+    knows_entries: bool
+
+
+class Control:
+    """The commands for one entry. They raise Refused, Timeout, UsageError and the client's errors.
+
+    `say` gets the result, and `note` what else the owner should know.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        name: str,
+        wait_s: float,
+        say: Callable[[str], None],
+        note: Callable[[str], None],
+    ) -> None:
+        """Ask the cluster about the entry. The boards get `wait_s` to carry out a command."""
+        self._client = client
+        self._name = name.removesuffix(".service")
+        self._wait_s = wait_s
+        self._say = say
+        self._note = note
+        self._survey = _survey(client)
+        self._has_last_run = client.get(PREFIX + self._name) is not None
+        self._wishes = wishes.read_wishes(client, self._name)
+        self._check_name()
+
+    def stop(self) -> None:
+        """Stop the entry on all boards, until `start`."""
+        name = self._name
+        self._client.put(key_of(name, WISH), wishes.wish_text(is_stopped=True))
+        self._refuse_older(f"The stop is stored, but {name} may go on running")
+        # Whoever gets the lock from now on reads the wish first.
+        if not self._wait(lambda: self._holder() is None, self._wait_s):
+            raise Timeout(
+                f"the stop is stored, but after {self._wait_s:g} s {self._holder_name()} still "
+                f"holds the lock of {name}. Run this again to go on waiting"
+            )
+        self._say(f"{name} is stopped, until `raftpi one-board start {name}`")
+        for board in self._survey.silent:
+            self._note(f"{board} does not answer. With release 0.6.0 or later, it obeys the stop")
+
+    def start(self) -> None:
+        """End a stop, and the pauses after failures."""
+        name = self._name
+        started = Put(key_of(name, WISH), wishes.wish_text(is_stopped=False))
+        self._client.transaction([started, Delete(key_of(name, RETURNS))], ttl_s=START_TTL_S)
+        if self._is_job():
+            self._say(
+                f"{name} runs at its times again, and makes up a missed one within 15 minutes"
+            )
+        elif self._survey.knows_entries and not self._is_known():
+            self._say(f"{name} is no longer stopped, but no board has this entry")
+        else:
+            self._say(f"{name} has started on {self._await_start(None)}")
+
+    def move(self, board: str) -> None:
+        """Let a standby take the service over."""
+        name = self._name
+        board = self._member(board)
+        if self._is_job():
+            raise Refused(f"{name} is a job, which cannot be moved. Limit it with `boards`")
+        if self._wishes.is_stopped:
+            raise Refused(f"{name} is stopped. First run `raftpi one-board start {name}`")
+        old = self._holder()
+        if old is not None and printable(old.value) == board:
+            self._say(f"{name} is on {board} already")
+            return
+        self._refuse_older("Nothing was stopped")
+        self._ask_to_accept(board)
+        new = self._await_start(old)
+        if new != board:
+            raise Refused(
+                f"{name} did not start on {board}, and is now on {new}; {self._see(board)}"
+            )
+        self._say(f"{name} has moved to {board}")
+
+    # --- steps ------------------------------------------------------------------------------
+
+    def _ask_to_accept(self, board: str) -> None:
+        key = key_of(self._name, MOVE)
+        asked = self._client.put(
+            key, Move(board, is_accepted=False).text(), ttl_s=MOVE_TTL_US / 1e6
+        )
+
+        def has_changed() -> bool:
+            found = self._client.get(key)
+            return found is None or found.revision != asked
+
+        # After the key is deleted, no board can accept it any more.
+        if not self._wait(has_changed, ACCEPT_S) and self._client.delete(key, revision=asked):
+            raise Refused(
+                f"{board} is no waiting standby of {self._name}, so nothing was stopped; "
+                f"{self._see(board)}"
+            )
+        move = wishes.read_wishes(self._client, self._name).move
+        if move is None or move.board != board:
+            raise Refused(f"somebody else moves {self._name} at the same time; see `raftpi status`")
+
+    def _await_start(self, old: LockState | None) -> str:
+        """Return the board that keeps a new lock for a while."""
+        token = 0
+        since_us = 0
+
+        def lasting_holder() -> str | None:
+            nonlocal token, since_us
+            lock = self._holder()
+            if lock is None or (old is not None and lock.token == old.token):
+                return None
+            if lock.token != token:
+                token = lock.token
+                since_us = clock.now_us()
+            return printable(lock.value) if clock.now_us() - since_us >= STARTED_S * 1e6 else None
+
+        board = self._wait(lasting_holder, self._wait_s + STARTED_S)
+        if board is None:
+            raise Timeout(
+                f"{self._name} has not started within {self._wait_s:g} s. The boards go on trying; "
+                f"see `raftpi status --check`, and `systemctl status raftpi-holder@{self._name}`"
+            )
+        return board
+
+    def _wait(self, look: Callable[[], T], limit_s: float) -> T | None:
+        """Return the first result that is true, or None after this time."""
+        until_us = clock.now_us() + limit_s * 1e6
+        while True:
+            try:
+                if result := look():
+                    return result
+            except (Timeout, Unavailable) as error:
+                if clock.now_us() >= until_us:
+                    raise Timeout(
+                        f"the wish is stored, but its result is unknown: {error}"
+                    ) from error
+            if clock.now_us() >= until_us:
+                return None
+            time.sleep(POLL_S)
+
+    # --- what is known ----------------------------------------------------------------------
+
+    def _holder(self) -> LockState | None:
+        name = (PREFIX + self._name).encode()
+        for lock in self._client.locks(name):
+            if lock.name == name and lock.token:
+                return lock
+        return None
+
+    def _holder_name(self) -> str:
+        lock = self._holder()
+        return "a board" if lock is None else printable(lock.value)
+
+    def _is_job(self) -> bool:
+        if self._name in self._survey.services:
+            return False
+        return self._name in self._survey.jobs or self._has_last_run
+
+    def _is_known(self) -> bool:
+        return self._name in self._survey.services or self._is_job() or self._holder() is not None
+
+    def _check_name(self) -> None:
+        if self._is_known() or self._wishes.is_stopped:
+            return
+        if self._survey.knows_entries or not NAME.fullmatch(self._name):
+            names = sorted(self._survey.services | self._survey.jobs)
+            others = f", only {', '.join(names)}" if names else ""
+            raise UsageError(f"there is no entry {self._name!r}{others}")
+        self._note(f"no board has reported its entries yet, so check the name {self._name!r}")
+
+    def _member(self, board: str) -> str:
+        for member in self._survey.members:
+            if board.lower() in (member.lower(), f"{member.lower()}.local"):
+                return member
+        raise UsageError(f"there is no board {board!r}, only {', '.join(self._survey.members)}")
+
+    def _refuse_older(self, result: str) -> None:
+        if older := self._survey.older:
+            raise Refused(
+                f"the release on {' and '.join(older)} does not know this command. {result}. "
+                "Upgrade with `make boards`"
+            )
+
+    def _see(self, board: str) -> str:
+        return f"see `systemctl status raftpi-holder@{self._name}` on {board}"
+
+
+def _survey(client: Client) -> Survey:
+    found = without_removed(client.survey())
+    statuses = [member for member in found if isinstance(member, NodeStatus)]
+    reports = [status.report for status in statuses]
+    return Survey(
+        members=[member.name for member in found],
+        silent=[member.name for member in found if not isinstance(member, NodeStatus)],
+        older=[status.name for status in statuses if _release(status.version) < FIRST_RELEASE],
+        services={name for report in reports for name in report.service_names},
+        jobs={name for report in reports for name in report.job_names},
+        knows_entries=any(report.entries_digest is not None for report in reports),
+    )
+
+
+def _release(version: str) -> tuple[int, ...]:
+    return tuple(int(part) for part in version.split(".")[:2] if part.isdecimal())
