@@ -1,23 +1,33 @@
 """`raftpi watch --file`: keep a file equal to the value of a key."""
 
+import math
 import os
-import stat
+import time
 from collections import deque
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from raftpi.cli.followed_record import PRIVATE_MODE, FollowedRecord
 from raftpi.cli.output import print_line, print_note, shown
 from raftpi.errors import Timeout, Unavailable, UsageError
+from raftpi.system import clock
 from raftpi.system.durable_file import new_file, replace_file
+from raftpi.system.permissions import set_permissions
 from raftpi.system.shell_command import failure_of
 
 if TYPE_CHECKING:
-    from raftpi.client import Client
+    from raftpi.client import Client, Watch, WatchEvent
 
 COMMAND_LIMIT_S = 60.0
 FIRST_PAUSE_S, LONGEST_PAUSE_S = 1.0, 300.0
-# Each try of a value writes it to the SD card.
+# Each try of a value writes it to the SD card, and may restart a service that changes it again.
 TRY_LIMIT_COUNT = 10
+# From the end of a reload to the next. By default, systemd allows five starts of a unit in 10 s
+# (systemd-system.conf(5)). That is enough for two files of one service, and one other start.
+RELOAD_GAP_S = 5.0
+# How often the file is examined for changes by others. Each time, the watch sends one request.
+EXAMINE_INTERVAL_S = 5.0
 
 
 class CheckFailed(Exception):
@@ -37,33 +47,59 @@ class FollowedFile:
         # It exists from before a replacement until its reload has succeeded.
         self._reload_note = self._path.with_name(f".{self._path.name}.reload")
         self._tried_revisions: deque[int] = deque(maxlen=TRY_LIMIT_COUNT)
+        self._read_revision = 0
+        self._known_version = _version(self._path)
+        self._record = FollowedRecord(self._path)
+        self._gap_end_s = _now_s()
+        if reload:
+            self._gap_end_s += RELOAD_GAP_S - self._record.reload_age_s()
 
     def follow(self, client: "Client", key: bytes) -> None:
         """Follow the key for ever. Raises Refused."""
         pause_s, told = FIRST_PAUSE_S, ""
-        with client.watch(key, after=0, exact=True) as events:
+        with closing(self._record), client.watch(key, after=0, exact=True) as events:
+            self._record.note_permissions()
             events.wait(pause_s)
             while True:
+                # The key is read after the gap, so that one reload serves all changes in it.
+                time.sleep(max(0.0, self._gap_end_s - _now_s()))
                 failure = "; ".join(filter(None, [self._update(client, key), self._run_reload()]))
                 if failure and failure != told:
                     print_note(f"{failure}. This is tried again")
                 told = failure
-                events.wait(pause_s if failure else None)
+                self._await_change(events, pause_s if failure else math.inf)
                 pause_s = min(2 * pause_s, LONGEST_PAUSE_S) if failure else FIRST_PAUSE_S
+
+    def _await_change(self, events: "Watch", limit_s: float) -> None:
+        """Return when the key or the file has changed, or after `limit_s`."""
+        end_s = _now_s() + limit_s
+        while (left_s := end_s - _now_s()) > 0:
+            self._record.note_permissions()
+            event = events.wait(min(left_s, EXAMINE_INTERVAL_S))
+            if _version(self._path) != self._known_version:
+                print_note(f"something else has changed or deleted {self._path}")
+                return
+            if event is not None and not self._is_known(event):
+                return
+
+    def _is_known(self, event: "WatchEvent") -> bool:
+        """Return whether the key was read after this change. A reset may be of another cluster."""
+        return bool(event.changes) and not event.is_reset and event.revision <= self._read_revision
 
     def _update(self, client: "Client", key: bytes) -> str:
         """Give the file the present value. Return the failure, or ""."""
+        self._known_version = _version(self._path)
         try:
             # An event may come from a board that lags, and would bring an old value back.
             entry = client.get(key)
+            self._read_revision = 0 if entry is None else entry.revision
             if entry is None:
                 print_note(f"there is no key {shown(key)}, so {self._path} stays as it is")
             elif self._tried_revisions.count(entry.revision) == TRY_LIMIT_COUNT:
                 print_note(f"{self._path} stays as it is until the key is written again")
-            elif not self._path.exists() or self._path.read_bytes() != entry.value:
+            elif not self._path.is_file() or self._path.read_bytes() != entry.value:
                 self._tried_revisions.append(entry.revision)
                 self._replace(entry.value)
-                self._tried_revisions.clear()
                 print_line(f"{self._path} has the value of revision {entry.revision}")
         except (CheckFailed, OSError, Timeout, Unavailable) as error:
             if isinstance(error, OSError):  # a full disk says nothing about the value
@@ -72,21 +108,54 @@ class FollowedFile:
         return ""
 
     def _replace(self, value: bytes) -> None:
-        old = self._path.stat() if self._path.exists() else None
-        mode, owner = (stat.S_IMODE(old.st_mode), (old.st_uid, old.st_gid)) if old else (None, None)
-        with new_file(self._path, mode=mode, owner=owner, rename=self._accept) as file:
+        permissions = self._record.permissions()
+        mode = None if permissions is None else PRIVATE_MODE
+        with new_file(self._path, mode=mode, rename=self._accept) as file:
+            if permissions is not None:
+                set_permissions(file.fileno(), permissions)
             file.write(value)
 
     def _accept(self, new: Path) -> None:
         if self._check and (failure := failure_of(self._check, COMMAND_LIMIT_S, [str(new)])):
             raise CheckFailed(f"the check {failure}")
-        if self._reload:
-            replace_file(self._reload_note, b"")
-        new.replace(self._path)
+        version = _version(new)
+        needs_note = bool(self._reload) and not self._reload_note.exists()
+        try:
+            if needs_note:
+                replace_file(self._reload_note, b"")
+            new.replace(self._path)
+        except OSError:
+            if needs_note:
+                self._reload_note.unlink(missing_ok=True)
+            raise
+        self._known_version = version
+        self._record.note_permissions()
 
     def _run_reload(self) -> str:
-        if self._reload and self._reload_note.exists():
-            if failure := failure_of(self._reload, COMMAND_LIMIT_S, [str(self._path)]):
-                return f"the reload {failure}"
-            self._reload_note.unlink(missing_ok=True)
+        if not self._reload or not self._reload_note.exists():
+            return ""
+        was_known = _version(self._path) == self._known_version
+        self._record.note_reload()  # also before it, since we may be killed meanwhile
+        failure = failure_of(self._reload, COMMAND_LIMIT_S, [str(self._path)])
+        self._record.note_reload()
+        self._gap_end_s = _now_s() + RELOAD_GAP_S
+        if was_known:
+            # To undo what the reload itself does to the file would only cause the next reload.
+            self._known_version = _version(self._path)
+        if failure:
+            return f"the reload {failure}"
+        self._reload_note.unlink(missing_ok=True)
         return ""
+
+
+def _now_s() -> float:
+    return clock.now_us() / 1e6
+
+
+def _version(path: Path) -> tuple[int, int, int] | None:
+    """Return what changes with the content of a file, or None if it cannot be found."""
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    return status.st_ino, status.st_size, status.st_mtime_ns

@@ -1,0 +1,87 @@
+"""What `raftpi watch --file` remembers of a file, also after a restart.
+
+An empty hidden file beside it has the same permissions, and the time of the last reload as its
+time of modification. If that cannot be written, both are still known until the command ends.
+"""
+
+import os
+import stat
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import BinaryIO
+
+from raftpi.system.durable_file import new_file
+from raftpi.system.permissions import Permissions, read_permissions, set_permissions
+
+PRIVATE_MODE = 0o600
+
+
+class FollowedRecord:
+    """The record of one file. Its methods raise no OSError, unless they say so."""
+
+    def __init__(self, followed: Path) -> None:
+        self._followed = followed
+        self._path = followed.with_name(f".{followed.name}.follow")
+        # While it is open, its permissions can be read after it was deleted.
+        self._last_file: BinaryIO | None = None
+        self._permissions: Permissions | None = None
+        self._reloaded_at_s = 0.0
+        with suppress(OSError), _open_regular(self._path) as record:
+            self._permissions = read_permissions(record.fileno())
+            self._reloaded_at_s = os.fstat(record.fileno()).st_mtime
+
+    def permissions(self) -> Permissions | None:
+        """Return those of the file, or the last that it had, or None if it never existed.
+
+        Raises OSError.
+        """
+        with suppress(FileNotFoundError):
+            file = _open_regular(self._followed)
+            self.close()
+            self._last_file = file
+        if self._last_file is not None:
+            found = read_permissions(self._last_file.fileno())
+            if found != self._permissions:
+                self._permissions = found
+                self._save(found)
+        return self._permissions
+
+    def note_permissions(self) -> None:
+        """Remember the present permissions of the file."""
+        with suppress(OSError):
+            self.permissions()
+
+    def note_reload(self) -> None:
+        """Remember that a reload runs now."""
+        self._reloaded_at_s = _calendar_time_s()
+        self._save_time()
+
+    def reload_age_s(self) -> float:
+        """Return the time since the last reload, or 0 if the clock was set back before it."""
+        return max(0.0, _calendar_time_s() - self._reloaded_at_s)
+
+    def close(self) -> None:
+        """Close the followed file."""
+        if self._last_file is not None:
+            self._last_file.close()
+            self._last_file = None
+
+    def _save(self, permissions: Permissions) -> None:
+        with suppress(OSError), new_file(self._path, mode=PRIVATE_MODE) as record:
+            set_permissions(record.fileno(), permissions)
+        self._save_time()
+
+    def _save_time(self) -> None:
+        with suppress(OSError):
+            os.utime(self._path, (self._reloaded_at_s, self._reloaded_at_s), follow_symlinks=False)
+
+
+def _calendar_time_s() -> float:
+    return time.time()  # noqa: TID251  # the time of a file
+
+
+def _open_regular(path: Path) -> BinaryIO:
+    if not stat.S_ISREG(path.stat().st_mode):
+        raise OSError(f"{path} is no regular file")
+    return path.open("rb", buffering=0)
