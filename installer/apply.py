@@ -103,7 +103,8 @@ def _report(session: Session, states: Sequence[State], left: Sequence[str]) -> N
     def verdict_of(board: Board) -> str:
         return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
 
-    print(f"\n{next_steps.report(states, session.advice, [*left, *session.slips], verdict_of)}")
+    notes = [*left, *session.slips, *session.doubts]
+    print(f"\n{next_steps.report(states, session.advice, notes, verdict_of)}")
 
 
 def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequence[str]) -> None:

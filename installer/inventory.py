@@ -65,6 +65,8 @@ def check_syntax() -> None:
     except (OSError, yaml.reader.ReaderError):
         return  # there may be none yet; Ansible reports all else
     except yaml.MarkedYAMLError as error:
+        if advice := yaml_text.unquoted_calendar(paths.INVENTORY):
+            raise UsageError(advice) from None
         raise UsageError(
             f"{paths.INVENTORY} is no valid YAML in or before line {error.problem_mark.line + 1}: "
             f"{error.problem}.\nIndent with spaces, and write a space after each colon. "

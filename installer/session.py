@@ -28,15 +28,17 @@ class Session:
         self.request = request
         self.ansible = ansible
         self._stack = stack
-        # Both are printed at the end.
+        # These are printed at the end.
         self.advice = ""
         self.slips: list[str] = []
+        self.doubts: list[str] = []
 
     def log_in(self, inventories: Sequence[Path]) -> list[Board]:
         if not self.ansible.inventories:
             inventory.check_syntax()
             self.slips = slips.find(paths.INVENTORY)
-            for slip in self.slips:
+            self.doubts = slips.find_doubts(paths.INVENTORY)
+            for slip in [*self.slips, *self.doubts]:
                 print(f"WARNING: {slip}")
             print("Looking at the boards.", flush=True)
         self.ansible.inventories = inventories

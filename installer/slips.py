@@ -11,7 +11,8 @@ from typing import Any
 
 import yaml  # type: ignore[import-untyped]
 
-from installer import role, yaml_text
+from installer import entries, role, yaml_text
+from raftpi.one_board.entries import NAME, SETTING_NAMES
 
 # For the keys of a mapping of each kind: the kind of their values. "" stands for all other keys.
 KINDS = {
@@ -25,19 +26,16 @@ KINDS = {
 INDENT = "Put it directly under a board, or under `vars:`, which begins in the column of `hosts:`."
 INDENT_BOARD = "Put it directly under its board, and the board directly under `hosts:`."
 INDENT_FILE = "Write it at the beginning of the line."
+INDENT_ENTRY = (
+    f"is a variable of its own, and no entry of {entries.VARIABLE}. So a service of this name "
+    "is not kept on one board. Indent it further, or, if it is your own variable, move it above "
+    f"`{entries.VARIABLE}:`."
+)
 
 
 def find(inventory: Path) -> list[str]:
     """Return a sentence for each slip in the inventory, in group_vars and in host_vars."""
-    roots, texts = {}, []
-    for path in sorted(role.inventory_files([inventory])):
-        # Ansible reads no other files, and reports those that it cannot read.
-        if re.fullmatch(r"[^.].*\.(ya?ml|json)|[^.~]+", path.name):
-            with suppress(OSError, yaml.YAMLError):
-                texts.append(path.read_text("utf-8", "replace"))
-                roots[path] = yaml.compose(path.read_bytes(), yaml_text.LOADER)
-    templates = re.findall(r"(?s)\{[{%].*?[%}]\}", "".join(texts))
-    used = set(re.findall(r"\w+", "".join(templates)))
+    roots, used = _read(inventory)
     return [
         f"{path}, line {key.start_mark.line + 1}: {key.value} {text}"
         for path, root in roots.items()
@@ -45,12 +43,66 @@ def find(inventory: Path) -> list[str]:
     ]
 
 
+def find_doubts(inventory: Path) -> list[str]:
+    """Return a sentence for each likely slip that may also be meant, and so is no error."""
+    roots, used = _read(inventory)
+    found = []
+    for path in _files(inventory):
+        if path in roots:
+            found += [
+                f"{path}, line {key.start_mark.line + 1}: {key.value} {INDENT_ENTRY}"
+                for key in _keys_after_entries(roots[path], is_inventory=path == inventory)
+                if key.value not in used
+            ]
+        elif advice := yaml_text.unquoted_calendar(path):
+            found.append(advice)
+    return found
+
+
+def _files(inventory: Path) -> list[Path]:
+    # Ansible reads no other files, and reports those that it cannot read.
+    paths = sorted(role.inventory_files([inventory]))
+    return [path for path in paths if re.fullmatch(r"[^.].*\.(ya?ml|json)|[^.~]+", path.name)]
+
+
+def _read(inventory: Path) -> tuple[dict[Path, Any], set[str]]:
+    """Return the root of each valid file, and the names that occur in templates."""
+    roots, texts = {}, []
+    for path in _files(inventory):
+        with suppress(OSError, yaml.YAMLError):
+            texts.append(path.read_text("utf-8", "replace"))
+            roots[path] = yaml.compose(path.read_bytes(), yaml_text.LOADER)
+    templates = re.findall(r"(?s)\{[{%].*?[%}]\}", "".join(texts))
+    return roots, set(re.findall(r"\w+", "".join(templates)))
+
+
+def _keys_after_entries(root: Any, *, is_inventory: bool) -> Iterator[Any]:
+    """Yield the variables that follow raftpi_one_board in its column, and look like entries."""
+    column = None
+    for key, value, kind in _keys(root, "groups" if is_inventory else "variables", ()):
+        if key.value == entries.VARIABLE:
+            column = key.start_mark.column
+        elif kind == "variables" and key.start_mark.column == column:
+            if _is_like_entry(key.value, value):
+                yield key
+        elif column is not None and key.start_mark.column < column:
+            column = None
+
+
+def _is_like_entry(name: str, value: Any) -> bool:
+    if name.startswith(("raftpi_", "ansible_")) or not NAME.fullmatch(name):
+        return False
+    if isinstance(value, yaml.MappingNode):
+        return {key.value for key, _ in _pairs(value)} <= SETTING_NAMES
+    return str(value.tag).endswith(":null")
+
+
 def _slips(root: Any, used: set[str], *, is_inventory: bool) -> Iterator[tuple[Any, str]]:
     """Yield each key with its problem. `used` are the names that occur in templates."""
     keys = list(_keys(root, "groups" if is_inventory else "variables", ()))
     # With an alias, one key is in several places.
-    in_place = {key for key, kind in keys if kind in ("variables", "own")}
-    for key, kind in keys:
+    in_place = {key for key, _, kind in keys if kind in ("variables", "own")}
+    for key, _, kind in keys:
         meant = _meaning(key.value)
         if meant and key not in in_place and key.value.islower():
             advice = INDENT if meant in role.DEFAULTS else INDENT_BOARD
@@ -62,8 +114,8 @@ def _slips(root: Any, used: set[str], *, is_inventory: bool) -> Iterator[tuple[A
             yield key, f"has no effect. Did you mean {meant}?"
 
 
-def _keys(node: Any, kind: str, parents: tuple[Any, ...]) -> Iterator[tuple[Any, str]]:
-    """Yield all keys but the names of groups, each with the kind of its mapping."""
+def _keys(node: Any, kind: str, parents: tuple[Any, ...]) -> Iterator[tuple[Any, Any, str]]:
+    """Yield all keys but the names of groups, each with its value and the kind of its mapping."""
     if node in parents:
         return
     parents = (*parents, node)
@@ -72,7 +124,7 @@ def _keys(node: Any, kind: str, parents: tuple[Any, ...]) -> Iterator[tuple[Any,
     for key, value in _pairs(node):
         names = {name.value for name, _ in _pairs(value)}
         if kind != "groups" or not (names & KINDS["group"].keys() or _is_empty(value)):
-            yield key, kind
+            yield key, value, kind
         inner = KINDS[kind].get(key.value, KINDS[kind][""])
         if kind == "variables" and {"ansible_host", "raftpi_id"} <= names:
             inner = "dropped"  # a board

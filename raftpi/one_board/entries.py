@@ -181,3 +181,4 @@ _SETTINGS: dict[str, Callable[[object], Any]] = {
     "stop_s": _seconds,
     "prefer": _board,
 }
+SETTING_NAMES = frozenset(_SETTINGS)

@@ -451,6 +451,13 @@ def test_a_slip_stops_nothing_but_the_run_does_not_end_well(run):
     assert run(three(), "FORCE=1")[0] == 0
 
 
+def test_a_variable_that_looks_like_an_entry_is_named_at_the_end_but_is_no_error(run):
+    paths.INVENTORY.write_text(INVENTORY + "    raftpi_one_board:\n    heater: {}\n")
+    code, played, printed = run(three())
+    assert (code, played) == (0, ["site"])
+    assert "line 6: heater is a variable of its own" in printed.partition("Left to do")[2]
+
+
 @pytest.mark.parametrize(("answer", "played"), [(None, []), ("n", []), ("y", ["site"])])
 def test_an_entry_is_dropped_only_after_a_yes(run, answer, played):
     wanted = {"settings": {"raftpi_one_board": {"pump.service": None}}}

@@ -2,7 +2,8 @@
 
 import pytest
 
-from installer import paths, slips
+from installer import inventory, paths, slips
+from raftpi.errors import UsageError
 from tests import ROOT
 
 HOSTS = "raftpi:\n  hosts:\n    pi1:\n      raftpi_id: 1\n"
@@ -65,3 +66,69 @@ def test_group_vars_are_read_but_not_their_backups(home):
 )
 def test_what_the_owner_means_is_allowed(text):
     assert find(text) == []
+    assert slips.find_doubts(paths.INVENTORY) == []
+
+
+ENTRIES = VARS + "    raftpi_one_board:\n"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        ENTRIES + "    heater:",
+        ENTRIES + "    heater: {}",
+        ENTRIES + "      pump: {}\n    heater: {address: 10.0.0.5, prefer: pi1}",
+        ENTRIES
+        + "      pump:\n        stop_s: 3\n    raftpi_web: true\n    heater: {calendar: daily}",
+    ],
+)
+def test_an_entry_in_the_column_of_its_variable_is_named_but_is_no_error(text):
+    assert find(text) == []
+    (found,) = slips.find_doubts(paths.INVENTORY)
+    assert f"line {len(text.splitlines())}: heater is a variable of its own" in found
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        ENTRIES + "      heater:\n      pump: {address: 10.0.0.5}",
+        ENTRIES + "    raftpi_clients:\n    ansible_user:\n    port: 1\n    users: []",
+        ENTRIES + "    nas: {address: 10.0.0.5, share: photos}",
+        ENTRIES + "    nas: {address: 10.0.0.5}\n    url: '{{ nas.address }}'",
+        ENTRIES + "others:\n  vars:\n    nas: {address: 10.0.0.5}",
+        VARS + "    nas: {address: 10.0.0.5}\n    raftpi_one_board:",
+    ],
+)
+def test_own_variables_are_not_taken_for_entries(text):
+    assert find(text) == slips.find_doubts(paths.INVENTORY) == []
+
+
+def test_entries_in_group_vars_are_examined_too(home):
+    (home / "group_vars").mkdir()
+    (home / "group_vars/a.yml").write_text("raftpi_one_board:\nheater:\n  boards: [pi1]")
+    (home / "group_vars/b.yml").write_text("raftpi_one_board:\n  job: {calendar: *:0/15}")
+    find(VARS)
+    column, quotes = slips.find_doubts(paths.INVENTORY)
+    assert "a.yml, line 2: heater is a variable" in column
+    assert "b.yml, line 2: in YAML" in quotes
+
+
+@pytest.mark.parametrize(
+    ("settings", "calendar"),
+    [
+        ("{calendar: *:0/15}", "*:0/15"),
+        ("{calendar: *:0,30, boards: [pi1]}", "*:0,30"),
+        ("\n        calendar: *-*-* 03:00  # at night", "*-*-* 03:00"),
+        ("\r\n        calendar: *:0/15\r\n", "*:0/15"),
+    ],
+)
+def test_an_unquoted_calendar_is_refused_with_its_right_spelling(settings, calendar):
+    text = f"{ENTRIES}      # calendar: *:00\n      job: {settings}"
+    find(text)
+    with pytest.raises(UsageError) as refusal:
+        inventory.check_syntax()
+    line = len(text.splitlines())
+    assert f"line {line}: in YAML, a text that begins with * needs quotes" in str(refusal.value)
+    assert str(refusal.value).endswith(f'Write calendar: "{calendar}"')
+    find(text.replace(calendar, f'"{calendar}"'))
+    inventory.check_syntax()

@@ -72,7 +72,7 @@ def test_mistakes_are_named(text, said):
 def test_the_preferred_board_must_be_a_member():
     entries = on_the_board("a: {prefer: pi3}\nb: {}")
     check_boards(entries, ["pi1", "pi3"])
-    with pytest.raises(ConfigurationError, match="no board 'pi3', only pi1, pi2. Change or delete"):
+    with pytest.raises(ConfigurationError, match=r"'pi3', only pi1, pi2\. Change or delete"):
         check_boards(entries, ["pi1", "pi2"])
 
 
