@@ -74,7 +74,7 @@ def test_a_wheel_states_its_features(wheel: Path) -> None:
     with zipfile.ZipFile(wheel, "a") as archive:
         archive.write(ROOT / release.FEATURES_FILE, release.FEATURES_FILE)
     features = ["rights", "strip", "restore-lost", "notify", "one-board"]
-    features += ["one-board-json", "one-board-verify"]
+    features += ["one-board-json", "one-board-verify", "one-board-wishes"]
     assert release.wheel_features(wheel) == {"level": FEATURE_LEVEL, "features": features}
 
 

@@ -57,6 +57,7 @@ def wheel_features(wheel):
     - one-board: the command for raftpi_one_board
     - one-board-json: `raftpi one-board apply --json`
     - one-board-verify: `raftpi one-board verify`
+    - one-board-wishes: holders and jobs obey `raftpi one-board stop`, and the setting `prefer`
     """
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()

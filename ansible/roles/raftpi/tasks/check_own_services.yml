@@ -24,6 +24,10 @@
   any_errors_fatal: true
   when: raftpi_has_entries
 
+- name: Check that the release would ignore no stop and no preferred board
+  ansible.builtin.include_tasks: check_wishes.yml
+  when: raftpi_has_entries and 'one-board-wishes' not in raftpi_release_features.features
+
 - name: Check that all boards have the same entries
   ansible.builtin.assert:
     that: groups['raftpi'] | map('extract', hostvars) | map(attribute='raftpi_one_board', default={}) | map('raftpi_as_toml') | unique | length == 1
