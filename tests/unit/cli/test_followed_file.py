@@ -335,6 +335,17 @@ def test_a_file_that_was_deleted_while_no_watcher_ran_returns_with_its_mode(worl
     assert (file.read_text(), mode(file)) == ("new", 0o600)
 
 
+def test_nobody_can_open_the_new_file_before_it_has_its_permissions(world, monkeypatch):
+    modes = []
+    monkeypatch.setattr(
+        followed_file,
+        "set_permissions",
+        lambda descriptor, _permissions: modes.append(os.fstat(descriptor).st_mode & 0o777),
+    )
+    world.follow(1)
+    assert modes == [0o600]
+
+
 def test_a_record_that_cannot_be_written_stops_nothing(world, file):
     file.with_name(".file.follow").mkdir()
     world.at(11, file.unlink)
