@@ -1,4 +1,4 @@
-"""What `one-board stop`, `start` and `move` write and say. test_address_alone.py has real boards."""
+"""What `stop`, `start` and `move` write and say. test_address_alone.py has real boards."""
 
 from types import SimpleNamespace
 
