@@ -7,6 +7,7 @@ from raftpi.client.core.lease_calls import RenewedLeases
 
 TIMEOUT_US = 15_000_000
 RETRY_US = 500_000
+REFUSED_US = 15_000_000
 
 # A thread makes these on a board, and the tests make them on virtual time.
 Call = Callable[[Caller, RenewedLeases], Steps[None]]

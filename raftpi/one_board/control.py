@@ -8,7 +8,7 @@ from raftpi.client import Client, Delete, Put
 from raftpi.coordination import LockState
 from raftpi.errors import Refused, Timeout, Unavailable, UsageError
 from raftpi.health.cluster_health import without_removed
-from raftpi.one_board import PREFIX, wishes
+from raftpi.one_board import OLD_HOLDER, PREFIX, wishes
 from raftpi.one_board.entries import NAME
 from raftpi.one_board.holders import printable
 from raftpi.one_board.placement import MOVE_TTL_US
@@ -228,12 +228,15 @@ def _survey(client: Client) -> Survey:
     return Survey(
         members=[member.name for member in found],
         silent=[member.name for member in found if not isinstance(member, NodeStatus)],
-        older=[status.name for status in statuses if _release(status.version) < FIRST_RELEASE],
+        older=[status.name for status in statuses if _is_older(status)],
         services={name for report in reports for name in report.service_names},
         jobs={name for report in reports for name in report.job_names},
         knows_entries=any(report.entries_digest is not None for report in reports),
     )
 
 
-def _release(version: str) -> tuple[int, ...]:
-    return tuple(int(part) for part in version.split(".")[:2] if part.isdecimal())
+def _is_older(status: NodeStatus) -> bool:
+    """Return whether a board ignores wishes. In an upgrade, its holders restart after its node."""
+    release = tuple(int(part) for part in status.version.split(".")[:2] if part.isdecimal())
+    problem_ids = [problem.id for problem in status.problems]
+    return release < FIRST_RELEASE or f"{OLD_HOLDER}:{status.name}" in problem_ids

@@ -20,6 +20,7 @@ from raftpi.one_board.activation import (
     Outcome,
     Phase,
 )
+from raftpi.one_board.calls import REFUSED_US
 from raftpi.one_board.check import PERIOD_US, Check
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.failures import (
@@ -51,7 +52,6 @@ POLL_US = 1_000_000
 SLOW_POLL_US = 5_000_000
 # A standby keeps its place in the queue for this long without a link.
 STANDBY_LINK_US = 20_000_000
-REFUSED_US = 15_000_000
 # At its end, the process waits this long for the cluster to confirm the release.
 LEAVING_US = 5_000_000
 
@@ -141,7 +141,6 @@ class Holder:
         if self.state is State.PAUSING:
             self._due_us = self._retried_us
         self._failures.may_be_mended()
-        self._placement.may_be_mended()
         if self._check is not None:
             self._check.begin_anew()
         if self.state is State.HOLDING:
@@ -154,6 +153,7 @@ class Holder:
         self._wishes = self._follower.wishes or before
         if not self._wishes.is_stopped and self._wishes.revision > before.revision:
             self.retry()  # the owner has run `start`
+            self._placement.may_be_mended()
 
     # --- the states -------------------------------------------------------------------------
 
@@ -182,7 +182,7 @@ class Holder:
             self._tell(f"cannot run here: {obstacle}")
             return now_us + SLOW_POLL_US
         if self._follower.wishes is None:  # a stopped service must write nothing
-            self._tell_silence(self._follower.silence)
+            self._tell_why_unread()
             return FOREVER_US
         self._request = self._request_lock()
         return self._enter(State.STANDBY)
@@ -234,7 +234,7 @@ class Holder:
         if self._is_told_to_stop or self._request.left_s == 0:
             return self._begin_anew()
         if not self._follower.is_fresh:
-            self._tell_silence(self._follower.silence)
+            self._tell_why_unread()
             return self._board.now_us() + POLL_US
         self._take_wishes()  # the answer may have come since this step began
         if self._wishes.is_stopped or self._placement.pass_on(self._wishes) is not None:
@@ -458,6 +458,12 @@ class Holder:
             )
             findings.append(Finding(FindingKind.ADDRESS_CONFLICT, text, FOREVER_US))
         return findings
+
+    def _tell_why_unread(self) -> None:
+        if self._follower.refusal is not None:
+            self._tell(f"cannot run here: {self._follower.refusal}")
+        else:
+            self._tell_silence(self._follower.silence)
 
     def _tell_silence(self, silence: str | None) -> None:
         if silence is not None:

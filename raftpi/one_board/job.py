@@ -198,7 +198,7 @@ def _may_attempt(run: Run, board: str) -> bool:
         return True
     tried = set(run.tried_boards())
     all_have_looked_s = run.began_s + ALL_HAVE_LOOKED_S
-    is_next_run_near = run.next <= calendar.local_time(all_have_looked_s)
+    is_next_run_near = run.next <= calendar.local_time(all_have_looked_s + LOOK_PERIOD_S)
     if is_next_run_near and board not in tried:
         return True  # it may not look again before the next run, which is a later attempt too
     last_s = run.began_s + LAST_ATTEMPT_AFTER_S

@@ -9,7 +9,7 @@ from raftpi.client import Client
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.health.problem import Problem
-from raftpi.one_board import PREFIX
+from raftpi.one_board import OLD_HOLDER, PREFIX
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.failures import FindingKind
 from raftpi.one_board.holders import printable
@@ -49,7 +49,7 @@ def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
     failing = {problem.subject for problem in found if problem.kind == FindingKind.FAILS.value}
     others = [entry for entry in entries if entry.name not in failing]
     with suppress(RaftpiError):  # other problems say why the cluster does not answer
-        found += _lasting(client, others, [member.name for member in config.members])
+        found += _lasting(client, others, config)
     return found
 
 
@@ -66,27 +66,40 @@ def _of_holder(config: Config, name: str) -> list[Problem]:
     return list(problems.values())
 
 
-def _lasting(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> list[Problem]:
-    first = {problem.id for problem in _look(client, entries, members)}
+def _has_old_holder(config: Config, name: str) -> bool:
+    """Return whether systemd has made the directory of a holder that writes no record."""
+    path = record_path(config, name)
+    return path.parent.exists() and not path.exists()
+
+
+def _lasting(client: Client, entries: Sequence[Entry], config: Config) -> list[Problem]:
+    first = {problem.id for problem in _look(client, entries, config)}
     if not first:
         return []
     time.sleep(SECOND_LOOK_S)
-    return [problem for problem in _look(client, entries, members) if problem.id in first]
+    return [problem for problem in _look(client, entries, config) if problem.id in first]
 
 
-def _look(client: Client, entries: Sequence[Entry], members: Sequence[str]) -> Iterator[Problem]:
+def _look(client: Client, entries: Sequence[Entry], config: Config) -> Iterator[Problem]:
     locks = {lock.name: lock for lock in client.locks(PREFIX) if lock.token}
     keys = client.list(PREFIX)
+    members = [member.name for member in config.members]
     for entry in entries:
         name, lock = entry.name, locks.get((PREFIX + entry.name).encode())
         wishes = wishes_in(keys, name)
         boards = list(filter(entry.is_for, members))
         remedy = f"see `systemctl status raftpi-holder@{name}` on {', '.join(boards)}"
+        if not entry.calendar and _has_old_holder(config, name):
+            reason = f"the holder of {name} on {config.me.name} still has an older release"
+            yield Problem(f"{OLD_HOLDER}:{config.me.name}", reason, "run `make boards`")
         if wishes.is_stopped:
             if lock is not None:
                 board = printable(lock.value)
                 reason = f"{name} is stopped by the owner, but {board} still holds its lock"
-                yield Problem(f"stop_ignored:{name}", reason, "upgrade it with `make boards`")
+                remedy = (
+                    "if it is not still stopping or switched off, upgrade it with `make boards`"
+                )
+                yield Problem(f"stop_ignored:{name}", reason, remedy)
         elif entry.calendar:
             for problem in job_problems(client, entry, remedy, is_running=lock is not None):
                 # Just after `start`, the timers have not made up the missed run yet.

@@ -77,7 +77,10 @@ class Process:
                     holder.retry()
                 elif number is not None:
                     holder.stop()
-        record_path(self._config, self._entry.name).unlink(missing_ok=True)
+        with suppress(OSError):  # under systemd the directory has more, and systemd deletes it
+            path = record_path(self._config, self._entry.name)
+            path.unlink()
+            path.parent.rmdir()
 
     def run_job(self, client: Client, lock: HeldLock) -> int:
         """Run the unit to its end, and return 0.
@@ -93,7 +96,8 @@ class Process:
             while activation.phase is not Phase.ENDED:
                 if self._sleep(activation.step()) is not None:
                     activation.stop(TOLD_TO_STOP)
-                if follower.wishes is not None and follower.wishes.is_stopped:
+                is_stopped = follower.wishes is not None and follower.wishes.is_stopped
+                if is_stopped and activation.phase is not Phase.UNIT_ENDED:  # or it would run again
                     activation.stop(STOPPED_BY_OWNER)
         cause, reason = activation.outcome
         if cause is Cause.STOPPED_BY_OWNER:

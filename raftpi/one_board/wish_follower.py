@@ -9,9 +9,9 @@ from raftpi.client.core import key_value_calls, lease_calls, watch_calls
 from raftpi.client.core.caller import Caller, Steps
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.watch_calls import WatchState
-from raftpi.errors import RaftpiError
+from raftpi.errors import RaftpiError, Timeout, Unavailable
 from raftpi.one_board import calls
-from raftpi.one_board.calls import RETRY_US, TIMEOUT_US, Call
+from raftpi.one_board.calls import REFUSED_US, RETRY_US, TIMEOUT_US, Call
 from raftpi.one_board.wishes import Wishes, key_of, wishes_in
 
 
@@ -25,7 +25,7 @@ class Write(NamedTuple):
 
 
 class WishFollower:
-    """`wishes` is None until the first answer. `silence` says why the last read has failed.
+    """`wishes` is None until the first answer. `silence` or `refusal` says why a read failed.
 
     Invariant: `wishes` comes from a linearizable read, and so never goes back in time. The watch
     only says when to read again.
@@ -34,6 +34,7 @@ class WishFollower:
     def __init__(self, name: str, on_change: Callable[[], None]) -> None:
         self.wishes: Wishes | None = None
         self.silence: str | None = None
+        self.refusal: str | None = None
         self._name = name
         self._on_change = on_change
         self._watch = WatchState(locks=False, prefix=key_of(name).encode(), exact=False, after=0)
@@ -77,13 +78,20 @@ class WishFollower:
         asked_count = self._asked_count
         try:
             keys = yield from key_value_calls.list_all(caller, key_of(self._name), TIMEOUT_US)
-        except RaftpiError as error:
+        except (Timeout, Unavailable) as error:
             self.silence = str(error)
+            self.refusal = None
             self._on_change()
             yield from calls.sleep(caller, caller.deadline_us(RETRY_US))
             return
+        except RaftpiError as error:
+            self.refusal = str(error)
+            self._on_change()
+            yield from calls.sleep(caller, caller.deadline_us(REFUSED_US))
+            return
         self.wishes = wishes_in(keys, self._name)
         self.silence = None
+        self.refusal = None
         self._answered_count = asked_count
         self._has_news = False
         self._on_change()
@@ -94,7 +102,7 @@ class WishFollower:
         waiting = watch_calls.next_event(caller, self._watch, None)
         try:
             yield from calls.until(lambda: bool(self._writes) or not self.is_fresh, waiting)
-        except RaftpiError:
+        except RaftpiError:  # the next read says why
             yield from calls.sleep(caller, caller.deadline_us(RETRY_US))
 
     def _write(self, caller: Caller, _: RenewedLeases) -> Steps[None]:

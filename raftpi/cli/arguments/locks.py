@@ -41,9 +41,9 @@ There are three attempts for each time, the last usually in a call after ten
 minutes. A board that has not tried is preferred. COMMAND is ended as with
 `raftpi lock`.
 
-exit codes: that of COMMAND; 0 also if it has run already, is stopped, or is
-left to another call; 1 also if no attempt is left, 3 or 4 no majority, 5 the
-lock was lost"""
+exit codes: that of COMMAND; 0 also if it has run already or is stopped, 1 also
+if no attempt is left or another call makes it, 3 or 4 no majority, 5 the lock
+was lost"""
 ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
 
 

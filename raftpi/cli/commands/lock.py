@@ -36,7 +36,7 @@ def lock(arguments: "Namespace") -> int:
 
 
 def once(arguments: "Namespace") -> int:
-    """Run a program if it is due. Return its exit code, or 0 if this call need not run it."""
+    """Run a program if it is due. Return its exit code, or 0 if it has run already or is stopped."""
     return _with_guard(arguments, _run_once)
 
 
@@ -124,7 +124,8 @@ def _run_once(arguments: "Namespace", guard: Guard) -> int:
     }
     if sys.stderr.isatty():  # cron would send it as a mail
         print_note(f"{arguments.name} {notes[result]}")
-    return 0
+    # A script may go on after 0, so that must not stand for a job that is still to succeed.
+    return 0 if result in (job.Skipped.DONE, job.Skipped.STOPPED) else Refused.exit_code
 
 
 def _waiting_text(name: bytes, holder: str) -> str:

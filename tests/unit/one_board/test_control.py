@@ -8,10 +8,16 @@ from raftpi.client import Entry
 from raftpi.coordination import LockState
 from raftpi.errors import Refused, Timeout, UsageError
 from raftpi.one_board import control, wishes
-from raftpi.status import NodeStatus, Offline, ReportStatus
+from raftpi.status import Offline, ProblemStatus, ReportStatus
+from tests.support.fake_drills import make_status
 
 REPORT = ReportStatus(entries_digest="1", service_names=("heater",), job_names=("backup",))
 MOVE_KEY = "one-board/heater/move"
+OLD_HOLDER = ProblemStatus(id="old_holder:pi3", reason="", remedy="")
+
+
+def status(number, version="0.6.0", **fields):
+    return make_status(number, version=version, **fields)
 
 
 class Cluster:
@@ -22,10 +28,7 @@ class Cluster:
         self.revision = 10
         self.now_s = 0
         self.holder = (1, "pi1")
-        self.members = [
-            NodeStatus(id=number, name=f"pi{number}", version="0.6.0", report=REPORT)
-            for number in (1, 2, 3)
-        ]
+        self.members = [status(number, report=REPORT) for number in (1, 2, 3)]
         self.boards_act = lambda: None
         self.said = []
 
@@ -97,9 +100,10 @@ def test_stop_claims_no_success_while_a_board_keeps_the_lock(cluster):
     assert cluster.said == []
 
 
-def test_stop_claims_no_success_beside_an_older_release(cluster):
+@pytest.mark.parametrize("fields", [{"version": "0.5.0"}, {"problems": (OLD_HOLDER,)}])
+def test_stop_claims_no_success_beside_an_older_release(cluster, fields):
     cluster.holder = None
-    cluster.members[2] = NodeStatus(id=3, name="pi3", version="0.5.0")
+    cluster.members[2] = status(3, **fields)
     with pytest.raises(Refused, match=r"release on pi3 .* may go on running"):
         cluster.run("stop", "heater")
     assert (cluster.said, wishes.is_stopped(cluster, "heater")) == ([], True)

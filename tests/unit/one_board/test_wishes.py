@@ -5,7 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from raftpi.client import Entry as Key
+from raftpi.client.core import key_value_calls
 from raftpi.coordination import LockState
+from raftpi.errors import PermissionDenied
 from raftpi.one_board import placement, problems, wishes
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.holder import State
@@ -186,7 +188,9 @@ def test_a_board_that_keeps_restarting_gets_the_service_ever_later(minutes_as_se
 def test_a_board_on_which_it_fails_gets_it_again_only_after_a_start(minutes_as_seconds):
     rig, preferred = away_from_the_preferred_board()
     preferred.service.fails_after_s = 15
-    rig.run(150)
+    rig.run(60)
+    rig.verify(30)
+    rig.run(60)
     assert sum(board is preferred for _, board in rig.starts) == 1
     rig.start_service()
     rig.until(preferred.serves, 30)
@@ -219,3 +223,30 @@ def test_a_stop_is_no_problem_unless_a_board_ignores_it(entry, tmp_path, monkeyp
     (problem,) = problems.entry_problems(client, config, tmp_path / "file")
     assert problem.id == "stop_ignored:a"
     assert "pi3 still holds" in problem.reason
+
+
+def test_a_holder_without_a_record_is_named_as_older(tmp_path, monkeypatch):
+    monkeypatch.setattr(problems, "SECOND_LOOK_S", 0)
+    (tmp_path / "file").write_text("a = {}")
+    me = SimpleNamespace(name="pi1")
+    config = SimpleNamespace(me=me, members=[me], node=SimpleNamespace(runtime=tmp_path / "run"))
+    lock = LockState(name=b"one-board/a", revision=1, token=1)
+    client = SimpleNamespace(locks=lambda _: [lock], list=lambda _: [])
+    assert problems.entry_problems(client, config, tmp_path / "file") == []
+    (tmp_path / "run-one-board/a").mkdir(parents=True)
+    (problem,) = problems.entry_problems(client, config, tmp_path / "file")
+    assert problem.id == "old_holder:pi1"
+
+
+def test_a_refused_read_is_not_told_as_a_lost_majority(monkeypatch):
+    reads = []
+
+    def refuse(*_):
+        reads.append(None)
+        raise PermissionDenied("this key may not read one-board/")
+
+    monkeypatch.setattr(key_value_calls, "list_all", refuse)
+    rig = Rig(PREFERRED._replace(boards=("pi1",))).start()
+    rig.run(40)
+    assert rig.boards[0].status == "cannot run here: this key may not read one-board/"
+    assert (len(reads), rig.starts) == (3, [])
