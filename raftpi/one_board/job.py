@@ -10,6 +10,7 @@ from raftpi.client import Client, Lock, Put
 from raftpi.coordination import LockState
 from raftpi.errors import LockLost, Refused, Timeout, Unavailable
 from raftpi.one_board import PREFIX, calendar, wishes
+from raftpi.one_board.entries import NAME
 from raftpi.system import clock
 
 ATTEMPT_LIMIT_COUNT = 3
@@ -172,7 +173,9 @@ def _run_after(last: Run | None, times: str) -> Run:
 
 
 def _open_run(client: Client, key: str, times: str) -> Run | Skipped:
-    if wishes.is_stopped(client, key.removeprefix(PREFIX)):
+    name = key.removeprefix(PREFIX)
+    # `once` also takes names that cannot be stopped. The key of their wish could be too long.
+    if NAME.fullmatch(name) and wishes.is_stopped(client, name):
         return Skipped.STOPPED
     run = last_run(client, key, times)
     if run is None or calendar.local_time(calendar.wall_s()) >= run.next:

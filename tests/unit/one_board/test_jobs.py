@@ -317,6 +317,13 @@ def test_a_stopped_job_writes_nothing_and_is_made_up_after_the_start(cluster):
     assert cluster.look() == 0
 
 
+def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
+    key = "one-board/".ljust(1024, "a")
+    cluster.look()
+    cluster.get = {key: cluster.entry}.__getitem__
+    assert job.run_if_due(cluster, Mock(name_text=key), "02:30", "pi1", Mock()) is Skipped.DONE
+
+
 def test_a_stop_during_the_wait_for_the_lock_counts(cluster):
     cluster.while_waiting = [lambda: cluster.wish_for(is_stopped=True)]
     assert [cluster.look(), cluster.runs, cluster.entry] == [Skipped.STOPPED, [], None]
