@@ -10,7 +10,6 @@ from raftpi.client import Client, Lock, Put
 from raftpi.coordination import LockState
 from raftpi.errors import LockLost, Refused, Timeout, Unavailable
 from raftpi.one_board import PREFIX, calendar, wishes
-from raftpi.one_board.entries import NAME
 from raftpi.system import clock
 
 ATTEMPT_LIMIT_COUNT = 3
@@ -173,14 +172,21 @@ def _run_after(last: Run | None, times: str) -> Run:
 
 
 def _open_run(client: Client, key: str, times: str) -> Run | Skipped:
-    name = key.removeprefix(PREFIX)
-    # `once` also takes names that cannot be stopped. The key of their wish could be too long.
-    if NAME.fullmatch(name) and wishes.is_stopped(client, name):
+    if _is_stopped(client, key):
         return Skipped.STOPPED
     run = last_run(client, key, times)
     if run is None or calendar.local_time(calendar.wall_s()) >= run.next:
         return _run_after(run, times)
     return Skipped.DONE if run.is_done else run
+
+
+def _is_stopped(client: Client, key: str) -> bool:
+    name = key.removeprefix(PREFIX)
+    try:
+        return wishes.is_stopped(client, name)
+    except Refused:
+        # A name for `once` may fill a key, and then the key of its wish is too long to ask for.
+        return wishes.wishes_in(client.list(key), name).is_stopped
 
 
 def _lock_state(client: Client, lock: Lock) -> LockState | None:

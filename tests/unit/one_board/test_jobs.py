@@ -318,10 +318,15 @@ def test_a_stopped_job_writes_nothing_and_is_made_up_after_the_start(cluster):
 
 
 def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
-    key = "one-board/".ljust(1024, "a")
-    cluster.look()
-    cluster.get = {key: cluster.entry}.__getitem__
-    assert job.run_if_due(cluster, Mock(name_text=key), "02:30", "pi1", Mock()) is Skipped.DONE
+    def get(key):
+        if len(key) > len(KEY):
+            raise Refused("the key is too long")
+        return cluster.entry
+
+    cluster.get = get
+    assert cluster.look() == 0
+    cluster.wish_for(is_stopped=True)  # no refusal counts as a start
+    assert cluster.look() is Skipped.STOPPED
 
 
 def test_a_stop_during_the_wait_for_the_lock_counts(cluster):
