@@ -36,7 +36,7 @@ def lock(arguments: "Namespace") -> int:
 
 
 def once(arguments: "Namespace") -> int:
-    """Run a program if it is due. Return its exit code, or 0 if it has run already or is stopped."""
+    """Run a program if it is due. Return its exit code, or 0 if it is done or stopped."""
     return _with_guard(arguments, _run_once)
 
 
