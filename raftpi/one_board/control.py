@@ -61,6 +61,8 @@ class Control:
         self._survey = _survey(client)
         self._has_last_run = client.get(PREFIX + self._name) is not None
         self._wishes = wishes.read_wishes(client, self._name)
+        is_reported = self._name in self._survey.services
+        self._is_known = is_reported or self._is_job() or self._holder() is not None
         self._check_name()
 
     def stop(self) -> None:
@@ -74,7 +76,10 @@ class Control:
                 f"the stop is stored, but after {self._wait_s:g} s {self._holder_name()} still "
                 f"holds the lock of {name}. Run this again to go on waiting"
             )
-        self._say(f"{name} is stopped, until `raftpi one-board start {name}`")
+        result = f"{name} is stopped, until `raftpi one-board start {name}`"
+        if not self._is_known:
+            result += ". But no board is known to have this entry, so check its name"
+        self._say(result)
         for board in self._survey.silent:
             self._note(f"{board} does not answer. With release 0.6.0 or later, it obeys the stop")
 
@@ -87,8 +92,8 @@ class Control:
             self._say(
                 f"{name} runs at its times again, and makes up a missed one within 15 minutes"
             )
-        elif self._survey.knows_entries and not self._is_known():
-            self._say(f"{name} is no longer stopped, but no board has this entry")
+        elif not self._is_known and not self._wait(self._holder, ACCEPT_S):
+            self._say(f"{name} is not stopped, but no board is known to have it as a service")
         else:
             self._say(f"{name} has started on {self._await_start(None)}")
 
@@ -98,8 +103,7 @@ class Control:
         board = self._member(board)
         if self._is_job():
             raise Refused(f"{name} is a job, which cannot be moved. Limit it with `boards`")
-        if self._wishes.is_stopped:
-            raise Refused(f"{name} is stopped. First run `raftpi one-board start {name}`")
+        self._check_not_stopped()
         old = self._holder()
         if old is not None and printable(old.value) == board:
             self._say(f"{name} is on {board} already")
@@ -142,6 +146,7 @@ class Control:
 
         def lasting_holder() -> str | None:
             nonlocal token, since_us
+            self._check_not_stopped()
             lock = self._holder()
             if lock is None or (old is not None and lock.token == old.token):
                 return None
@@ -192,17 +197,18 @@ class Control:
             return False
         return self._name in self._survey.jobs or self._has_last_run
 
-    def _is_known(self) -> bool:
-        return self._name in self._survey.services or self._is_job() or self._holder() is not None
-
     def _check_name(self) -> None:
-        if self._is_known() or self._wishes.is_stopped:
+        if self._is_known or self._wishes.is_stopped:
             return
         if self._survey.knows_entries or not NAME.fullmatch(self._name):
             names = sorted(self._survey.services | self._survey.jobs)
             others = f", only {', '.join(names)}" if names else ""
             raise UsageError(f"there is no entry {self._name!r}{others}")
-        self._note(f"no board has reported its entries yet, so check the name {self._name!r}")
+
+    def _check_not_stopped(self) -> None:
+        name = self._name
+        if wishes.is_stopped(self._client, name):
+            raise Refused(f"{name} is stopped, until `raftpi one-board start {name}`")
 
     def _member(self, board: str) -> str:
         for member in self._survey.members:

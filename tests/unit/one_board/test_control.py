@@ -154,3 +154,19 @@ def test_move_says_where_the_service_is_afterwards(cluster, new):
 def test_a_move_to_the_holder_writes_nothing(cluster):
     assert cluster.run("move", "heater", "pi1") == "heater is on pi1 already"
     assert cluster.keys == {}
+
+
+def test_start_notices_a_stop_that_overtakes_it(cluster):
+    cluster.holder = None
+    stop = wishes.wish_text(is_stopped=True)
+    cluster.boards_act = lambda: cluster.put("one-board/heater/wish", stop)
+    with pytest.raises(Refused, match="heater is stopped"):
+        cluster.run("start", "heater")
+    assert cluster.now_s < 1
+
+
+def test_a_name_that_cannot_be_checked_is_said_to_be_unknown(cluster):
+    cluster.members = [status(number) for number in (1, 2, 3)]
+    assert "check its name" in cluster.run("stop", "heatr")
+    assert "heatr is not stopped, but no board" in cluster.run("start", "heatr")
+    assert cluster.now_s < 11
