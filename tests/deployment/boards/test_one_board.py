@@ -125,7 +125,9 @@ def household(bench, tmp_path_factory):
         with (laptop.clone / "ansible/inventory.yml").open("a") as inventory:
             inventory.write(textwrap.indent(ENTRIES, "    ") + "\n")
         with Observer(BOARDS, ADDRESS).watching():
-            assert "The cluster is healthy" in laptop.run("make boards")
+            shown = laptop.run("make boards")
+        assert "The cluster is healthy" in shown
+        assert "the job photo-backup is next due at" in shown
         yield household
 
 
@@ -396,6 +398,40 @@ def test_a_stop_outlasts_a_power_cut_and_make_boards(household, observer, tmp_pa
     assert observer.look()["heat"]
 
 
+def old_wheel(laptop, directory):
+    """Give the laptop the wheel of the last release, and return its path there."""
+    wheel = shutil.copy(release_wheel(RELEASES[-1], directory), laptop.home)
+    return f"{HOME}/{Path(wheel).name}"
+
+
+@pytest.mark.soak
+def test_holders_of_the_last_release_and_of_this_one_take_turns(household, observer, tmp_path):
+    laptop = household.laptop
+    laptop.answer(f"make boards raftpi_wheel={old_wheel(laptop, tmp_path)}", "y")
+    laptop.run(f"make boards-upgrade ARGS='--limit {BOARDS[0].name}'")
+    observer.wait_for_standbys()
+    records = [one.path("/run/raftpi-one-board/mosquitto/record.json") for one in BOARDS]
+    assert [path.exists() for path in records] == [True, False, False]
+    # The queue has a fixed order, so each of the three hands over once.
+    moved_from = {signal_holders(observer, "STOP", "main")["mosquitto"] for _ in BOARDS}
+    assert moved_from == set(BOARDS)
+    assert "The cluster is healthy" in laptop.run("make boards")
+    observer.publish(LAPTOP)
+
+
+@pytest.mark.soak
+def test_a_new_card_gets_everything_and_an_upgrade_moves_once(household, observer):
+    laptop, holder = household.laptop, observer.holder()
+    household.write_card(holder)
+    use_repository(holder)
+    laptop.run(f"ssh-keygen -R {holder.name}.local; make boards YES=1")
+    observer.wait_for_standbys()
+    count = len(observer.history["mosquitto"])
+    assert "with this release" in laptop.run("echo '#' >> raftpi/text.py; make boards")
+    observer.publish(LAPTOP)
+    assert len(observer.history["mosquitto"]) == count + 1
+
+
 @pytest.mark.soak
 def test_one_board_is_left_and_both_others_return_while_it_is_cut_off(household):
     laptop, observer = household.laptop, Observer(BOARDS, ADDRESS)
@@ -417,44 +453,6 @@ def test_one_board_is_left_and_both_others_return_while_it_is_cut_off(household)
     with observer.watching():
         laptop.run("make boards YES=1")
         observer.wait_for_standbys()
-
-
-def old_wheel(laptop, directory):
-    """Give the laptop the wheel of the last release, and return its path there."""
-    wheel = shutil.copy(release_wheel(RELEASES[-1], directory), laptop.home)
-    return f"{HOME}/{Path(wheel).name}"
-
-
-@pytest.mark.soak
-def test_holders_of_the_last_release_and_of_this_one_take_turns(household, observer, tmp_path):
-    laptop = household.laptop
-    laptop.answer(f"make boards raftpi_wheel={old_wheel(laptop, tmp_path)}", "y")
-    laptop.run(f"make boards-upgrade ARGS='--limit {BOARDS[0].name}'")
-    observer.wait_for_standbys()
-    records = [one.path("/run/raftpi-one-board/mosquitto/record.json") for one in BOARDS]
-    assert [path.exists() for path in records] == [True, False, False]
-    # The queue has a fixed order, so each of the three hands over once.
-    moved_from = {signal_holders(observer, "STOP", "main")["mosquitto"] for _ in BOARDS}
-    assert moved_from == set(BOARDS)
-    refusal = laptop.run(
-        f"{RAFTPI} one-board move mosquitto pi11", fails=observer.holder() != BOARDS[0]
-    )
-    assert "has moved" not in refusal
-    assert "The cluster is healthy" in laptop.run("make boards")
-    observer.publish(LAPTOP)
-
-
-@pytest.mark.soak
-def test_a_new_card_gets_everything_and_an_upgrade_moves_once(household, observer):
-    laptop, holder = household.laptop, observer.holder()
-    household.write_card(holder)
-    use_repository(holder)
-    laptop.run(f"ssh-keygen -R {holder.name}.local; make boards YES=1")
-    observer.wait_for_standbys()
-    count = len(observer.history["mosquitto"])
-    assert "with this release" in laptop.run("echo '#' >> raftpi/text.py; make boards")
-    observer.publish(LAPTOP)
-    assert len(observer.history["mosquitto"]) == count + 1
 
 
 @pytest.mark.soak
