@@ -188,7 +188,7 @@ def test_one_call_waits_behind_a_long_job_and_further_ones_end(start, three):
         assert "write '06,18:30'" in first.stderr.readline()
         second = call()
         wait_until(lambda: waiting_counts() == [1])
-        assert call().wait() == 0
+        assert call().wait() == 1
         first.terminate()
         assert second.stdout.readline() == "ran\n"
         call()  # the place is free again
