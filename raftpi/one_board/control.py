@@ -70,8 +70,14 @@ class Control:
         name = self._name
         self._client.put(key_of(name, WISH), wishes.wish_text(is_stopped=True))
         self._refuse_older(f"The stop is stored, but {name} may go on running")
-        # Whoever gets the lock from now on reads the wish first.
-        if not self._wait(lambda: self._holder() is None, self._wait_s):
+
+        def has_stopped() -> bool:
+            if not wishes.is_stopped(self._client, name):
+                raise Refused(f"somebody has started {name} again meanwhile")
+            # Whoever gets the lock from now on reads the wish first.
+            return self._holder() is None
+
+        if not self._wait(has_stopped, self._wait_s):
             raise Timeout(
                 f"the stop is stored, but after {self._wait_s:g} s {self._holder_name()} still "
                 f"holds the lock of {name}. Run this again to go on waiting"

@@ -5,18 +5,22 @@ anew at each reload, and a restart without a reload runs the old unit again.
 """
 
 import subprocess
+import time
 from contextlib import suppress
 
-from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.units import (
     CHECKSUM_COMMAND,
     Units,
+    is_job,
     is_stopped,
     load_failure,
     properties,
     systemctl,
 )
+from raftpi.system import clock
+
+POLL_S = 0.2
 
 
 def runs_old_unit(entry: Entry) -> bool:
@@ -43,13 +47,27 @@ def restart(entry: Entry) -> None:
     RaftpiError and OSError.
     """
     checksum = _checksum(entry.unit)
-    with suppress(RaftpiError):  # the restart goes on after the time limit
-        systemctl("try-restart", entry.unit, may_fail=True, limit_s=entry.stop_s)
+    systemctl("try-restart", "--no-block", entry.unit, may_fail=True)
+    # The units that follow this one are stopped first.
+    if not _leaves_state(entry.unit, "active", entry.start_s):
+        return  # so the next `apply` looks again
     # The unit's own time to stop may be much longer than stop_s, or have no end.
-    if properties(entry.unit, "ActiveState") == ["deactivating"]:
+    if not _leaves_state(entry.unit, "deactivating", entry.stop_s):
         systemctl("kill", "--signal=KILL", entry.unit, may_fail=True)
     with suppress(FileNotFoundError):  # the directory ends with the holder
         Units(entry.name).checksum.write_bytes(checksum)
+
+
+def _leaves_state(unit: str, state: str, limit_s: float) -> bool:
+    """Return whether a unit's job ends, or takes it out of this state, within this time."""
+    until_us = clock.now_us() + limit_s * 1e6
+    while True:
+        found, job = properties(unit, "ActiveState", "Job")
+        if found != state or not is_job(job):
+            return True
+        if clock.now_us() >= until_us:
+            return False
+        time.sleep(POLL_S)
 
 
 def _checksum(unit: str) -> bytes:

@@ -7,6 +7,7 @@ import time
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.units import (
     Units,
+    is_job,
     is_stopped,
     parse_properties,
     properties,
@@ -45,7 +46,7 @@ class SystemdUnit:
         if os.path.lexists(f"{INVOCATION_LINK}{self._unit}"):
             return False
         state, job = self._ask_briefly("ActiveState", "Job")
-        return state in ("inactive", "failed") and _is_job(job)
+        return state in ("inactive", "failed") and is_job(job)
 
     def is_active(self) -> bool:
         return self._ask_briefly("ActiveState") in (["active"], ["reloading"])
@@ -96,11 +97,7 @@ class SystemdUnit:
 def _is_idle(unit: str) -> bool:
     """Return whether a unit is stopped, and nobody has asked for its start."""
     state, group, job = properties(unit, "ActiveState", "ControlGroup", "Job")
-    return state in ("inactive", "failed") and not group and not _is_job(job)
-
-
-def _is_job(number: str) -> bool:
-    return number not in ("", "0")
+    return state in ("inactive", "failed") and not group and not is_job(job)
 
 
 def _detail(result: str, status: str) -> str:

@@ -234,6 +234,11 @@ def is_stopped(unit: str) -> bool:
     return state in ("inactive", "failed") and not group
 
 
+def is_job(number: str) -> bool:
+    """Return whether the property Job of a unit names one."""
+    return number not in ("", "0")
+
+
 def load_failure(unit: str) -> str | None:
     """Return why systemd could not start a unit at all. Raises what `systemctl` does."""
     (state,) = properties(unit, "LoadState")

@@ -7,7 +7,7 @@ from raftpi.one_board import calendar
 from raftpi.one_board.containers import container_warning
 from raftpi.one_board.dependents import dependent_warnings
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.units import load_failure, properties
+from raftpi.one_board.units import is_installed, load_failure, properties
 
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
@@ -37,7 +37,8 @@ def unusable_unit_warnings(entries: Sequence[Entry], board: str) -> list[str]:
     """
     warnings = []
     for entry in entries:
-        if not (entry.unit and entry.is_for(board)):
+        # In a dry run, a new entry has neither its guard nor its program yet.
+        if not (entry.unit and entry.is_for(board) and is_installed(entry, board)):
             continue
         failure = load_failure(entry.unit)
         if failure is not None:

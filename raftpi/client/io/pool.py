@@ -161,6 +161,10 @@ class ConnectionPool:
         """Begin a call at once. It may wait for ever, but must run no code of the program."""
         return self.run_or_undo(lambda caller: call(caller, *args, **kwargs))
 
+    def run_shared(self, begin: Callable[[Caller], Steps[T]]) -> T:
+        """Do the same as `run`, on the one connection that all such calls share, if possible."""
+        return self._run_shared(begin) if self._may_share() else self.run_or_undo(begin)
+
     def run_or_undo(
         self,
         begin: Callable[[Caller], Steps[T]],

@@ -16,5 +16,9 @@ def make_call(client: Client, call: Callable[[Caller], Steps[T]]) -> T:
 
 
 def make_lease_call(client: Client, call: Callable[[Caller, RenewedLeases], Steps[T]]) -> T:
-    """Do the same for a call that uses the leases which this client renews."""
-    return client._pool.run(call, client._pool.renewed_leases())
+    """Do the same for a call that uses the leases which this client renews.
+
+    These calls share one connection, because the heartbeats of each one cost an idle board time.
+    """
+    leases = client._pool.renewed_leases()
+    return client._pool.run_shared(lambda caller: call(caller, leases))

@@ -371,10 +371,14 @@ def test_a_unit_that_could_not_start_again_is_named_and_not_restarted(board, sta
 
 
 def test_an_edited_unit_that_does_not_stop_in_time_is_killed(board):
-    board.apply("[heater]")
+    entry = "[heater]\nstop_s = 1\nstart_s = 1"
+    board.apply(entry)
     board.start_holder()
     board.hold()
     board.checksum = b"edited"
+    board.shown[HEATER]["Job"] = "7"  # the stop of another unit comes first
+    board.apply(entry)
+    assert board.ended() == [("try-restart", HEATER)]
     board.shown[HEATER]["ActiveState"] = "deactivating"
-    board.apply("[heater]")
+    board.apply(entry)
     assert board.ended() == [("try-restart", HEATER), ("kill", HEATER)]

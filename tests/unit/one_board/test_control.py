@@ -170,3 +170,10 @@ def test_a_name_that_cannot_be_checked_is_said_to_be_unknown(cluster):
     assert "check its name" in cluster.run("stop", "heatr")
     assert "heatr is not stopped, but no board" in cluster.run("start", "heatr")
     assert cluster.now_s < 11
+
+
+def test_stop_notices_a_start_that_overtakes_it(cluster):
+    start = wishes.wish_text(is_stopped=False)
+    cluster.boards_act = lambda: cluster.put("one-board/heater/wish", start)
+    with pytest.raises(Refused, match="started heater again"):
+        cluster.run("stop", "heater")
