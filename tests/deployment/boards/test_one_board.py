@@ -352,7 +352,7 @@ def test_a_move_interrupts_a_client_for_at_most_five_seconds(household, observer
     publish = f"mosquitto_pub -h {ADDRESS} -q 1 -t t -n"
     loop = f"while :; do timeout 1 {publish} 2>/dev/null && date +%s.%N; sleep 0.1; done"
     with household.laptop.start(loop) as client:
-        client.wait_for(r"\d\.\d+\n")
+        client.wait_for(r"(\d+\.\d+\n){2}")  # the last line may be incomplete, and is left out
         for step in (1, 2, 2):
             target = BOARDS[(BOARDS.index(observer.holder()) + step) % len(BOARDS)]
             said = household.laptop.run(f"{RAFTPI} one-board move mosquitto {target.name}")
