@@ -3,7 +3,14 @@
 import errno
 import hashlib
 import socket
+import time
 from collections.abc import Sequence
+
+from raftpi.system import clock
+
+# Behind a short job, all calls get the place in turn, and end with its result.
+PATIENCE_S = 10.0
+POLL_S = 0.2
 
 
 class WaitingPlace:
@@ -19,7 +26,16 @@ class WaitingPlace:
         self._socket: socket.socket | None = None
 
     def take(self) -> bool:
-        """Return False if another call has the place."""
+        """Return False if another call has the place, and keeps it for PATIENCE_S."""
+        until_us = clock.now_us() + PATIENCE_S * 1e6
+        while not self._take_if_free():
+            if clock.now_us() >= until_us:
+                return False
+            time.sleep(POLL_S)
+        return True
+
+    def _take_if_free(self) -> bool:
+        self.leave()
         try:
             self._socket = socket.socket(socket.AF_UNIX)
             self._socket.bind(self._address)

@@ -295,7 +295,8 @@ def test_a_call_gives_up_only_if_it_would_have_to_wait(cluster):
     assert cluster.write_count == write_count
 
 
-def test_each_job_of_each_cluster_has_one_waiting_place(tmp_path):
+def test_each_job_of_each_cluster_has_one_waiting_place(tmp_path, monkeypatch):
+    monkeypatch.setattr("raftpi.one_board.waiting_place.PATIENCE_S", 0)
     name = str(tmp_path)
     places = [
         WaitingPlace(["a", "b"], name),
