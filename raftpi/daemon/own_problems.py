@@ -10,6 +10,7 @@ from raftpi.errors import ConfigurationError
 from raftpi.formats.units import shown_bytes
 from raftpi.health.board_problems import DOCTOR
 from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
+from raftpi.health.problem_kinds import Kind
 from raftpi.status import ProblemStatus
 from raftpi.system.mounts import MOUNTINFO, Mount, device_number, find_mount
 
@@ -23,14 +24,14 @@ def disk_problems(config: Config, data_bytes: int) -> Iterator[ProblemStatus]:
         disk = os.statvfs(data)
     except OSError as error:
         reason = f"{name} cannot find its data directory {data} ({error.strerror})"
-        yield ProblemStatus(id=f"disk_missing:{name}", reason=reason, remedy=DOCTOR)
+        yield ProblemStatus(id=Kind.DISK_MISSING.id(name), reason=reason, remedy=DOCTOR)
         return
     mount = Mount()
     with suppress(OSError):  # only Linux has this file
         mount = find_mount(os.fsdecode(MOUNTINFO.read_bytes()), device_number(data))
     if mount.is_read_only or disk.f_flag & os.ST_RDONLY:
         yield ProblemStatus(
-            id=f"disk_read_only:{name}",
+            id=Kind.DISK_READ_ONLY.id(name),
             reason=f"the disk of {name} is read-only, so its daemon stops at the next write",
             remedy="if `sudo dmesg` there shows I/O errors, replace the disk. Otherwise reboot",
         )
@@ -45,7 +46,7 @@ def disk_problems(config: Config, data_bytes: int) -> Iterator[ProblemStatus]:
     else:
         return
     reason = f"the disk of {name} is nearly full ({left})"
-    yield ProblemStatus(id=f"disk_space:{name}", reason=reason, remedy=remedy)
+    yield ProblemStatus(id=Kind.DISK_SPACE.id(name), reason=reason, remedy=remedy)
 
 
 def check_next_start(running: Config, stored: Config) -> None:
@@ -64,7 +65,7 @@ def check_next_start(running: Config, stored: Config) -> None:
 def start_problem(name: str, error: Exception) -> ProblemStatus:
     """Return the problem of a daemon that runs, but whose next start would end with `error`."""
     return ProblemStatus(
-        id=f"config_invalid:{name}",
+        id=Kind.CONFIG_INVALID.id(name),
         reason=f"the daemon on {name} would not start again ({'; '.join(str(error).splitlines())})",
         remedy="run `make boards`, which also replaces a lost key. Or correct that file by hand, "
         "and let the user raftpi read it",

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from raftpi.config.file import Config
 from raftpi.doctor.finding import CheckResult, advice, ok, problem, unknown
 from raftpi.errors import KeyProblem
-from raftpi.health.access import INVALID, RELOAD, TOKENS, access_problems
+from raftpi.health.access import INVALID, RELOAD, access_problems
+from raftpi.health.problem_kinds import Level
 from raftpi.status import NodeStatus
 from raftpi.transport.keys import read_trust
 from raftpi.transport.rights_file import key_digests, read_rights, rights_path
@@ -17,7 +18,9 @@ def check_access(config: Config, statuses: Sequence[NodeStatus]) -> list[CheckRe
     """Compare the boards. There is no result for a cluster without keys and tokens."""
     # A gateway may have tokens of its own on purpose.
     results = [
-        (advice if found.kind == TOKENS else problem)(NAME, found.text, found.remedy)
+        (advice if found.kind.value.level is Level.ADVICE else problem)(
+            NAME, found.text, found.remedy
+        )
         for found in access_problems(statuses)
     ]
     if config.security.keys is None:

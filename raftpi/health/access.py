@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from raftpi.health.problem_kinds import Kind
 from raftpi.status import NodeStatus
 
 # The entries of `NodeStatus.access`, and what stands there instead of the digest of a valid file.
@@ -10,12 +11,13 @@ KEYS, RIGHTS, TOKENS = "keys", "rights", "tokens"
 INVALID = "invalid"
 RELOAD = "sudo systemctl reload raftpi"
 _FILES = {KEYS: "trusted.toml", RIGHTS: "rights.toml", TOKENS: "token file"}
+_PROBLEM_KINDS = {KEYS: Kind.KEYS, RIGHTS: Kind.RIGHTS, TOKENS: Kind.TOKENS}
 
 
 class AccessProblem(NamedTuple):
     """What is wrong with the keys, rights or tokens (`kind`), and what to do."""
 
-    kind: str
+    kind: Kind
     text: str
     remedy: str
 
@@ -34,7 +36,9 @@ def access_problems(statuses: Iterable[NodeStatus]) -> list[AccessProblem]:
                 f"the {file} of {', '.join(invalid)} is missing, invalid or unreadable, so "
                 f"the {kind} there may differ from what you expect"
             )
-            problems.append(AccessProblem(kind, text, "see `journalctl -u raftpi` there"))
+            problems.append(
+                AccessProblem(_PROBLEM_KINDS[kind], text, "see `journalctl -u raftpi` there")
+            )
         if len(boards) > 1:
             # No group is called right: a key may have been removed on only one board so far.
             first, *others = (", ".join(names) for names in sorted(boards.values(), key=len))
@@ -42,5 +46,5 @@ def access_problems(statuses: Iterable[NodeStatus]) -> list[AccessProblem]:
             remedy = f"run `make boards`, or copy the right {file} to every board"
             if kind != TOKENS:
                 remedy += f" and run `{RELOAD}` there"
-            problems.append(AccessProblem(kind, text, remedy))
+            problems.append(AccessProblem(_PROBLEM_KINDS[kind], text, remedy))
     return problems

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from raftpi.health.majority import outside_majority
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 from raftpi.status import NodeStatus
 
 # What stands in `ReportStatus.entries_digest` if a board has no entries.
@@ -35,5 +36,5 @@ def differing_entries(statuses: Iterable[NodeStatus]) -> list[Problem]:
                 f"{' and '.join(others)}"
             )
         reason += ", so a service or job could run twice"
-        problems.append(Problem(f"entries_differ:{name}", reason, REMEDY))
+        problems.append(Problem(Kind.ENTRIES_DIFFER.id(name), reason, REMEDY))
     return problems

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 
 if TYPE_CHECKING:
     from raftpi.status import NodeStatus
@@ -58,7 +59,7 @@ def unreached_leader(statuses: "Iterable[NodeStatus]") -> Problem | None:
         for peer in status.peers:
             if peer.id == status.leader:
                 return Problem(
-                    "leader_unreached",
+                    Kind.LEADER_UNREACHED.id(),
                     f"{status.name} hears the leader {peer.name}, which does not answer here",
                     "check the name server (DNS), the network and the key of this client",
                 )

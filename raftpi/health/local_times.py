@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from raftpi.health.majority import outside_majority
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 from raftpi.status import NodeStatus
 from raftpi.system.durations import shown_duration
 
@@ -11,7 +12,7 @@ SECOND_US = 1_000_000
 # Clocks without internet drift apart, and a job may be this late anyway.
 CLOCK_DIFFERENCE_LIMIT_US = 900 * SECOND_US
 # A board finds these by its own local time.
-JOB_KINDS = ("job_failed", "job_overdue")
+JOB_KINDS = (Kind.JOB_FAILED, Kind.JOB_OVERDUE)
 
 
 def local_time_problems(statuses: Iterable[NodeStatus]) -> list[Problem]:
@@ -46,7 +47,7 @@ def _clock_problems(clocks_us: dict[str, int]) -> Iterable[Problem]:
             f"{others[0]}, so jobs can run at the wrong time or not at all"
         )
         remedy = "see `timedatectl` there. Give the board a time server, or set its clock"
-        yield Problem(f"clock_differs:{name}", reason, remedy)
+        yield Problem(Kind.CLOCK_DIFFERS.id(name), reason, remedy)
 
 
 def _do_clocks_differ(first_us: int, second_us: int) -> bool:
@@ -63,7 +64,7 @@ def _zone_problems(zones: dict[str, tuple[int, ...]]) -> Iterable[Problem]:
             "give all boards the same one with `sudo timedatectl set-timezone ZONE`, and wait two "
             "minutes for the next check"
         )
-        yield Problem(f"time_zone_differs:{name}", reason, remedy)
+        yield Problem(Kind.TIME_ZONE_DIFFERS.id(name), reason, remedy)
 
 
 def _shown_zone(offsets_s: tuple[int, ...]) -> str:

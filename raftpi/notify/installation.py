@@ -5,6 +5,7 @@ import subprocess
 from raftpi.config.file import Config
 from raftpi.config.report_file import SERVICE_RUNTIME
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 
 # With --root it reads the files itself, and so needs no D-Bus.
 IS_ENABLED = ("systemctl", "--root=/", "is-enabled", "raftpi.service")
@@ -28,4 +29,4 @@ def installation_problems(config: Config) -> list[Problem]:
         return []
     reason = f"the daemon on {name} would not start at the next boot, because its unit is {state}"
     remedy = f"run {_REMEDIES[state]} there, and wait two minutes for the next check"
-    return [Problem(f"unit_disabled:{name}", reason, remedy)]
+    return [Problem(Kind.UNIT_DISABLED.id(name), reason, remedy)]

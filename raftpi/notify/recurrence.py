@@ -3,11 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from raftpi.health.instability import CRASHES
 from raftpi.health.problem import QUIET_US, Problem
+from raftpi.health.problem_kinds import Kind
 from raftpi.notify.schedule import LASTING_S, PERIOD_S
 
-RECURRING = "recurring"
 QUIET_S = QUIET_US / 1e6
 # So many checks within an hour. Each of three pulled cables is seen by at most one.
 OFTEN_COUNT = 5
@@ -68,20 +67,25 @@ class Recurrence:
         """Take the result of a check, and return the ids of the problems that are open."""
         # A board counts its crashes for an hour by itself. To the owner, they are the same failure
         # as its silence between them.
-        crashing = {one.id: f"silent:{one.subject}" for one in problems if one.kind == CRASHES}
+        crashing = {
+            one.id: Kind.SILENT.id(one.subject) for one in problems if one.kind is Kind.CRASHES
+        }
         self.histories |= {key: History(seen_s=uptime_s) for key in crashing}
-        present = {one.id: one for one in problems if one.kind != CRASHES}
+        present: dict[str, Problem] = {
+            one.id: one for one in problems if one.kind is not Kind.CRASHES
+        }
         has_outage = any(one.is_outage for one in problems)
         for key, problem in present.items():
             history = self.histories.setdefault(key, History())
-            has_crashed = f"{CRASHES}:{problem.subject}" in self.histories
-            history.found(uptime_s, follows_crashes=has_crashed and problem.kind == "silent")
+            has_crashed = Kind.CRASHES.id(problem.subject) in self.histories
+            history.found(uptime_s, follows_crashes=has_crashed and problem.kind is Kind.SILENT)
             history.reason, history.remedy = problem.reason, problem.remedy
             history.is_symptom &= has_outage and not problem.is_outage
         for key in self.histories.keys() - present.keys():
             history = self.histories[key]
             history.since_s = None
-            history.was_only_hidden &= has_outage or f"silent:{key.partition(':')[2]}" in present
+            is_silent = Kind.SILENT.id(key.partition(":")[2]) in present
+            history.was_only_hidden &= has_outage or is_silent
             if uptime_s - history.seen_s >= QUIET_S:
                 del self.histories[key]
         keys = {*present, *self._recurring()}
@@ -98,7 +102,7 @@ class Recurrence:
         causes = {key: one for key, one in recurring.items() if not one.is_symptom}
         return [
             Problem(
-                f"{RECURRING}:{key}",
+                Kind.RECURRING.id(key),
                 f'{own_name} finds again and again "{one.reason}"',
                 f"{one.remedy}. This ends after a quiet hour",
             )

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 from raftpi.notify.schedule import DAY_S
 
 # The playbook writes it beside the package, in the format of sha256sum(1).
@@ -25,7 +26,7 @@ class ReleaseFiles:
         if damaged := _first_damaged():
             reason = f"a file of raftpi is damaged on {name}, so it may not start again ({damaged})"
             remedy = "run `make boards`. If this happens again, replace the disk"
-            return [Problem(f"release_damaged:{name}", reason, remedy)]
+            return [Problem(Kind.RELEASE_DAMAGED.id(name), reason, remedy)]
         self.due_s = uptime_s + DAY_S
         return []
 

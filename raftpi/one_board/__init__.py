@@ -7,7 +7,5 @@ when a board asks for that lock. Neither has a clock or I/O: they use `interface
 
 # Of each entry's lock, and of the key with the last run of a job.
 PREFIX = "one-board/"
-# The kind of problem by which the regular check names a holder of a release without wishes.
-OLD_HOLDER = "old_holder"
 # It is beside raftpi.toml.
 FILE_NAME = "one-board.toml"

@@ -8,6 +8,7 @@ from pathlib import Path
 from raftpi.errors import ConfigurationError
 from raftpi.health.entries import NO_ENTRIES
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 from raftpi.one_board import calendar, units
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.status import ReportStatus
@@ -60,7 +61,7 @@ def _public_settings(entry: Entry) -> dict[str, object]:
 
 def unit_problems(path: Path, board: str) -> list[Problem]:
     """Return a problem if this board lacks the guards or units for the entries in this file."""
-    problem_id = f"entries_not_installed:{board}"
+    problem_id = Kind.ENTRIES_NOT_INSTALLED.id(board)
     try:
         entries = read_entries(path)
         names = [entry.name for entry in entries if not units.is_installed(entry, board)]

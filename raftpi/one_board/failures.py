@@ -33,7 +33,7 @@ _NEVER_WORKED = (Cause.NEVER_STARTED, Cause.CHECK_NEVER_PASSED)
 
 
 class FindingKind(Enum):
-    """The values are kinds of problems in the verdict."""
+    """The values are stored in the record of a holder."""
 
     FAILS = "service_fails"
     CHECK = "service_check"

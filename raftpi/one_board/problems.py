@@ -9,7 +9,8 @@ from raftpi.client import Client
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.health.problem import Problem
-from raftpi.one_board import OLD_HOLDER, PREFIX
+from raftpi.health.problem_kinds import Kind
+from raftpi.one_board import PREFIX
 from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.failures import FindingKind
 from raftpi.one_board.holders import printable
@@ -20,6 +21,11 @@ from raftpi.system import clock
 
 # A result stays in the verdict for two minutes, so it must be more than a move.
 SECOND_LOOK_S = 8.0
+_PROBLEM_KINDS = {
+    FindingKind.FAILS: Kind.SERVICE_FAILS,
+    FindingKind.CHECK: Kind.SERVICE_CHECK,
+    FindingKind.ADDRESS_CONFLICT: Kind.ADDRESS_CONFLICT,
+}
 _REMEDIES = {
     FindingKind.FAILS: (
         "see `journalctl -u {name} -u raftpi-holder@{name}` there. Mend it, and run `make boards`. "
@@ -43,10 +49,10 @@ def entry_problems(client: Client, config: Config, path: Path) -> list[Problem]:
         entries = read_entries(path)
     except ConfigurationError as error:
         reason = f"{name} cannot start its services and jobs ({error})"
-        return [Problem(f"entries_invalid:{name}", reason, "run `make boards`")]
+        return [Problem(Kind.ENTRIES_INVALID.id(name), reason, "run `make boards`")]
     found = [problem for entry in entries for problem in _of_holder(config, entry.name)]
     # A service that fails has no holder now and then, which would say nothing new.
-    failing = {problem.subject for problem in found if problem.kind == FindingKind.FAILS.value}
+    failing = {problem.subject for problem in found if problem.kind is Kind.SERVICE_FAILS}
     others = [entry for entry in entries if entry.name not in failing]
     with suppress(RaftpiError):  # other problems say why the cluster does not answer
         found += _lasting(client, others, config)
@@ -62,7 +68,7 @@ def _of_holder(config: Config, name: str) -> list[Problem]:
     for kind, reason, until_us in record.findings:
         if clock.now_us() < until_us and kind not in problems:
             remedy = _REMEDIES[kind].format(name=name)
-            problems[kind] = Problem(f"{kind.value}:{name}", reason, remedy)
+            problems[kind] = Problem(_PROBLEM_KINDS[kind].id(name), reason, remedy)
     return list(problems.values())
 
 
@@ -91,7 +97,7 @@ def _look(client: Client, entries: Sequence[Entry], config: Config) -> Iterator[
         remedy = f"see `systemctl status raftpi-holder@{name}` on {', '.join(boards)}"
         if not entry.calendar and _has_old_holder(config, name):
             reason = f"the holder of {name} on {config.me.name} still has an older release"
-            yield Problem(f"{OLD_HOLDER}:{config.me.name}", reason, "run `make boards`")
+            yield Problem(Kind.OLD_HOLDER.id(config.me.name), reason, "run `make boards`")
         if wishes.is_stopped:
             if lock is not None:
                 board = printable(lock.value)
@@ -99,13 +105,13 @@ def _look(client: Client, entries: Sequence[Entry], config: Config) -> Iterator[
                 remedy = (
                     "if it is not still stopping or switched off, upgrade it with `make boards`"
                 )
-                yield Problem(f"stop_ignored:{name}", reason, remedy)
+                yield Problem(Kind.STOP_IGNORED.id(name), reason, remedy)
         elif entry.calendar:
             for problem in job_problems(client, entry, remedy, is_running=lock is not None):
                 # Just after `start`, the timers have not made up the missed run yet.
-                if problem.kind != "job_overdue" or wishes.revision == 0:
+                if problem.kind is not Kind.JOB_OVERDUE or wishes.revision == 0:
                     yield problem
         elif lock is None:
-            yield Problem(f"no_holder:{name}", f"{name} runs on no board", remedy)
+            yield Problem(Kind.NO_HOLDER.id(name), f"{name} runs on no board", remedy)
         elif not lock.waiting_count and len(entry.boards or members) > 1:
-            yield Problem(f"no_standby:{name}", f"no board could take over {name}", remedy)
+            yield Problem(Kind.NO_STANDBY.id(name), f"no board could take over {name}", remedy)

@@ -97,7 +97,7 @@ async def cluster_health(request: Request) -> Response:
     found = await gateway.feed.health.current(gateway.client)
     document = found.document()
     if getattr(request.state, "is_anonymous", False):
-        del document["problems"]
+        del document["problems"], document["notes"]
     if found.is_healthy:
         return JsonResponse(document)
     error = {"type": "about:blank", "title": "Service Unavailable", "status": 503}
@@ -183,7 +183,10 @@ ENDPOINTS = (
         allows_limited=True,
         summary="Whether the whole cluster is healthy; with a token, also why not",
         response=object_schema(
-            {"problems": list_of(object_schema(id=TEXT, reason=TEXT, remedy=TEXT))},
+            {
+                "problems": list_of(object_schema(id=TEXT, reason=TEXT, remedy=TEXT)),
+                "notes": list_of(TEXT),
+            },
             state=TEXT,
             summary=TEXT,
         ),

@@ -10,6 +10,7 @@ from raftpi.client import AsyncClient
 from raftpi.errors import RaftpiError
 from raftpi.health.cluster_health import ClusterHealth, assess
 from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
 
 # Anybody may ask, so all requests within this time share one survey.
 VALID_US = 1_000_000
@@ -37,7 +38,7 @@ class HealthCheck:
                     self.latest = assess(await client.survey(timeout_s=SURVEY_S))
                 except RaftpiError as error:
                     reason = f"this gateway cannot ask the nodes ({error})"
-                    problem = Problem("check_failed", reason, "run `raftpi status --check`")
+                    problem = Problem(Kind.CHECK_FAILED.id(), reason, "run `raftpi status --check`")
                     self.latest = ClusterHealth((problem,))
                 self._checked_us = self._clock_us()
             return self.latest

@@ -10,10 +10,11 @@ customElements.define('raft-health', class extends PageElement {
     const health = state.cluster?.health;
     if (!health) return html`<h2>Checking the health…</h2>`;
     const title = html`<h2 data-health=${health.state}>${health.summary}</h2>`;
-    if (!health.problems.length) return title;
+    const notes = (health.notes ?? []).map((note) => html`<small>${note}</small>`);
+    if (!health.problems.length) return html`${title}${notes}`;
     // During a drill, a list that grows and shrinks would move the buttons below it.
     return html`<details ?open=${!state.cluster.chaos}><summary>${title}</summary>
       <ul>${health.problems.map(({ reason, remedy }) => html`
-        <li><b>${withCode(reason)}</b> <small>${withCode(remedy)}</small></li>`)}</ul></details>`;
+        <li><b>${withCode(reason)}</b> <small>${withCode(remedy)}</small></li>`)}</ul></details>${notes}`;
   }
 });

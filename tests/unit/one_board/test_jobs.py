@@ -113,7 +113,7 @@ def verdict(cluster, monkeypatch, tmp_path):
         (tmp_path / "file").write_text(text)
         node = SimpleNamespace(runtime=tmp_path / "run")
         config = SimpleNamespace(me=members[0], members=members, node=node)
-        return [one.kind for one in problems.entry_problems(cluster, config, tmp_path / "file")]
+        return [one.row.name for one in problems.entry_problems(cluster, config, tmp_path / "file")]
 
     return kinds
 
