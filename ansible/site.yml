@@ -45,6 +45,11 @@
   environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
+    # The same task in survey.yml has ended only the first play.
+    - name: End the check of a board without raftpi
+      ansible.builtin.meta: end_host
+      when: ansible_check_mode and not raftpi_survey.is_installed
+
     - name: Drop old keys and releases
       ansible.builtin.include_role:
         name: raftpi
