@@ -56,7 +56,10 @@ def _login_problem(board: Board) -> Problem:
             f"it is not reachable ({reason}).",
             "Check its name, power and network, and that SSH is on. The first boot takes some "
             "minutes. If the name is not found, use the IP address that your router shows. On "
-            "macOS, allow your terminal under Privacy & Security > Local Network.",
+            "macOS, allow your terminal under Privacy & Security > Local Network. Write its SD "
+            "card with Raspberry Pi Imager 2.0 or newer: older versions set no user, SSH or "
+            "Wi-Fi. A Zero 2 W needs Wi-Fi on 2.4 GHz, and may not join a router in mixed "
+            "WPA2/WPA3 mode: set the router to WPA2 only.",
         )
     if keys := locked_keys(board):
         return (

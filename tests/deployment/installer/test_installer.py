@@ -139,6 +139,13 @@ def test_sudo_may_speak_any_language():
     assert "sudo does not work (sudo: Ein Passwort" in found
 
 
+def test_the_advice_for_a_board_that_is_not_found_names_imager_and_wifi():
+    text = "ssh: Could not resolve hostname a.local: Name or service not known"
+    (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
+    for cause in ("Imager 2.0", "2.4 GHz", "mixed WPA2/WPA3"):
+        assert cause in found
+
+
 def test_a_host_key_is_removed_by_the_name_under_which_it_is_stored():
     text = "IDENTIFICATION HAS CHANGED!\nHost key for [a.local]:2222 has changed and you have"
     (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
