@@ -140,6 +140,8 @@ def test_install_use_and_uninstall(board: Board) -> None:
         "raftpi-notify.timer",
         "raftpi-wifi.service",
         "raftpi-wifi.timer",
+        "raftpi-wifi-copy.service",
+        "raftpi-wifi-copy.path",
     }
     for unit in ("raftpi", "raftpi-led", "raftpi-backup.timer", "raftpi-notify.timer"):
         assert board.run("systemctl", "is-active", unit).strip() == "active"

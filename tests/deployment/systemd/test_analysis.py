@@ -22,6 +22,8 @@ from tests.deployment.systemd.unit_file import (
     SYSUSERS,
     TMPFILES,
     WIFI,
+    WIFI_COPY,
+    WIFI_COPY_PATH,
     WIFI_TIMER,
 )
 
@@ -53,8 +55,8 @@ def systemd_is_installed() -> None:
 
 @pytest.mark.parametrize(
     "unit",
-    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT, NOTIFY, WIFI],
-    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt", "notify", "wifi"],
+    [DAEMON, LAMP, STRIP, GATEWAY, BACKUP, MQTT, NOTIFY, WIFI, WIFI_COPY],
+    ids=["daemon", "lamp", "strip", "gateway", "backup", "mqtt", "notify", "wifi", "wifi-copy"],
 )
 def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
     done = run("systemd-analyze", "security", "--offline=true", "--no-pager", str(unit))
@@ -78,6 +80,8 @@ def test_systemd_understands_every_line(tmp_path: Path) -> None:
         NOTIFY_TIMER,
         WIFI,
         WIFI_TIMER,
+        WIFI_COPY,
+        WIFI_COPY_PATH,
     ):
         # The programs exist only on boards. Everything else is the same as there.
         text = re.sub(r"(?m)^(ExecStart(?:Post)?=[-+]*)\S+", r"\1/bin/true", unit.read_text())
