@@ -1,16 +1,21 @@
 """The status feed: subscriptions, the newest status, and lost connections."""
 
+import select
 import socket
 import subprocess
 import sys
+from contextlib import closing
+from itertools import permutations
+from pathlib import Path
 
+import pytest
 import zmq
 
 from raftpi.errors import StorageFailure
 from raftpi.transport.sockets import Context
 from raftpi.transport.status_feed import StatusPublisherSocket, StatusSubscriber
 from tests.support.ports import free_endpoint
-from tests.support.waiting import wait_for
+from tests.support.waiting import TIMEOUT_S, wait_for
 
 ANY_PORT = "tcp://127.0.0.1:*"
 
@@ -145,3 +150,124 @@ def test_changes_are_enough_only_while_all_subscribers_say_so(context: Context) 
     ordinary = StatusSubscriber(context, {1: feed.endpoint})
     wait_for(lambda: received(feed), feed.pollables())
     assert not feed.needs_only_changes
+
+
+def idle_gateway(context: Context, endpoint: str) -> StatusSubscriber:
+    gateway = StatusSubscriber(context, {1: endpoint}, may_idle=True)
+    gateway.need_only_changes(True)
+    return gateway
+
+
+@pytest.mark.parametrize("is_gateway_local", [False, True])
+def test_a_subscriber_on_either_socket_keeps_the_full_rate(
+    context: Context, tmp_path: Path, is_gateway_local: bool
+) -> None:
+    local = f"ipc://{tmp_path}/feed"
+    feed = StatusPublisherSocket(context, bind=ANY_PORT, local=local)
+    with closing(idle_gateway(context, local if is_gateway_local else feed.endpoint)):
+        wait_for_need(feed, only_changes=True)
+        with closing(StatusSubscriber(context, {1: feed.endpoint if is_gateway_local else local})):
+            wait_for_need(feed, only_changes=False)
+        wait_for_need(feed, only_changes=True)
+
+
+# The topic of one subscriber, which is the same on all of its connections, as in 0.5.0.
+TOPIC = b"only changes 12345678"
+
+
+def change(feed: StatusPublisherSocket, connection: "zmq.Socket[bytes]", step: str) -> None:
+    """Take a step on one connection, and wait until the publisher has seen it."""
+    if step == "connect":
+        connection.subscribe(b"")
+        connection.connect(feed.endpoint)
+    elif step == "idle":
+        connection.subscribe(TOPIC)
+    elif step == "look":
+        connection.unsubscribe(TOPIC)
+    else:
+        connection.close()
+    wait_for(feed.poll_subscriptions, feed.pollables())
+
+
+@pytest.mark.parametrize("old_steps", [("connect", "end"), ("connect", "idle", "end")])
+def test_a_dead_connection_may_end_at_any_step_of_its_successor(
+    context: Context, old_steps: tuple[str, ...]
+) -> None:
+    """After an outage, the publisher sees two connections of one subscriber."""
+    steps = {"old": old_steps, "new": ("connect", "idle", "look", "idle")}
+    turns = [name for name in steps for _ in steps[name]]
+    for order in sorted(set(permutations(turns))):
+        with closing(StatusPublisherSocket(context, bind=ANY_PORT)) as feed:
+            connections = {name: context.socket(zmq.SUB) for name in steps}
+            remaining = {name: list(steps[name]) for name in steps}
+            last_steps = {}
+            for name in order:
+                last_steps[name] = remaining[name].pop(0)
+                change(feed, connections[name], last_steps[name])
+                open_steps = [step for step in last_steps.values() if step != "end"]
+                assert feed.has_subscribers == bool(open_steps), order
+                assert feed.needs_only_changes == all(step == "idle" for step in open_steps), order
+            connections["new"].close()
+
+
+class Relay:
+    """Carries one connection to a feed. Its two halves can end at different times."""
+
+    def __init__(self, listener: socket.socket, feed: StatusPublisherSocket) -> None:
+        self.near = listener.accept()[0]
+        self.far = socket.create_connection(("127.0.0.1", int(feed.endpoint.rpartition(":")[2])))
+
+    def carry(self) -> None:
+        for source in select.select([self.near, self.far], [], [], 0)[0]:
+            sink = self.far if source is self.near else self.near
+            sink.sendall(source.recv(4096))
+
+    def close(self) -> None:
+        self.near.close()
+        self.far.close()
+
+
+def test_a_gateway_stays_idle_after_an_outage_that_the_node_notices_late(context: Context) -> None:
+    feed = StatusPublisherSocket(context, bind=ANY_PORT)
+
+    def carry_until(relay: Relay, status: bytes) -> None:
+        """Wait until the status has arrived, and changes are enough."""
+
+        def is_done() -> bool:
+            relay.carry()
+            feed.poll_subscriptions()
+            return publish_and_read(feed, status, gateway) and feed.needs_only_changes
+
+        wait_for(is_done)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(TIMEOUT_S)
+        gateway = idle_gateway(context, f"tcp://127.0.0.1:{listener.getsockname()[1]}")
+        with closing(gateway), closing(Relay(listener, feed)) as dead:
+            carry_until(dead, b"before")
+            dead.near.close()
+            with closing(Relay(listener, feed)) as successor:
+                carry_until(successor, b"after")
+                dead.far.close()
+                wait_for(feed.poll_subscriptions, feed.pollables())
+                carry_until(successor, b"later")
+
+
+@pytest.mark.parametrize("needs", [(), (False,), (False, True)])
+def test_a_restarted_node_learns_what_a_gateway_needs_now(
+    context: Context, needs: tuple[bool, ...]
+) -> None:
+    endpoint = free_endpoint()
+    feed = StatusPublisherSocket(context, bind=endpoint)
+    with closing(idle_gateway(context, endpoint)) as gateway:
+        wait_for_need(feed, only_changes=True)
+        feed.close()
+        wait_for(lambda: gateway.lost_count(1), gateway.pollables())
+        only_changes = True
+        for only_changes in needs:
+            gateway.need_only_changes(only_changes)
+        feed = wait_for(lambda: try_to_bind(context, endpoint))
+        wait_for(lambda: publish_and_read(feed, b"back", gateway))
+        wait_for_need(feed, only_changes=only_changes)
+        gateway.need_only_changes(not only_changes)
+        wait_for_need(feed, only_changes=not only_changes)
