@@ -10,7 +10,11 @@ from raftpi.raft.events import DiskCapacity
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 from raftpi.verification.search import first_release
-from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules
+from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules, open_read_ids
+
+# The reads that wait at one replica: one for an answer under way, and a later one that must not
+# use that answer.
+OPEN_READ_LIMIT_COUNT = 2
 
 # A write ends, a received snapshot is installed, a disk has free space or is fast again, and time
 # passes. Only leaders of 0.1.0 with feature level 1 do the last two.
@@ -31,6 +35,7 @@ INTERVENTIONS = (
     "slow",
     "snapshot",
     "read",
+    "read overdue",
     "propose",
     "election timeout",
     "heartbeat",
@@ -69,19 +74,12 @@ def possible_actions(replica: Replica, ids: Sequence[int], rules: Rules) -> Iter
         yield ("fast",)
     if state.commit_index > state.snapshot_index:
         yield ("snapshot",)
-    if state.leader_id != 0 and not _is_reading(state):
+    if state.leader_id != 0 and len(open_read_ids(state)) < OPEN_READ_LIMIT_COUNT:
         yield ("read",)
     if state.role is Role.LEADER:
         yield from _leader_actions(replica, ids)
     else:
         yield from _non_leader_actions(state, rules)
-
-
-def _is_reading(state: ReplicaState) -> bool:
-    """Return whether a read of this replica waits for its answer."""
-    reads = state.reads
-    waiting = [*reads.waiting, *[read for _, _, in_round in reads.in_round for read in in_round]]
-    return bool(reads.forwarded) or any(asker == state.replica_id for asker, _ in waiting)
 
 
 def _non_leader_actions(state: ReplicaState, rules: Rules) -> Iterator[Action]:
@@ -91,6 +89,8 @@ def _non_leader_actions(state: ReplicaState, rules: Rules) -> Iterator[Action]:
         yield ("election timeout",)
     if state.leader_id != 0:
         yield ("connection lost", state.leader_id)
+    if state.reads.forwarded:
+        yield ("read overdue",)
 
 
 def _leader_actions(replica: Replica, ids: Sequence[int]) -> Iterator[Action]:

@@ -68,12 +68,12 @@ class History(NamedTuple):
 
     - `committed`: each committed entry, and the term in which it was committed.
     - `leaders`: the leader of each term.
-    - `asked`: for each replica with a waiting read, how much was committed when the read started.
+    - `asked`: for each waiting read, as (replica, id), how much was committed when it started.
     """
 
     committed: tuple[tuple[LogEntry, int], ...] = ()
     leaders: tuple[tuple[int, int], ...] = ()
-    asked: tuple[tuple[int, int], ...] = ()
+    asked: tuple[tuple[tuple[int, int], int], ...] = ()
 
 
 def record_state(history: History, state: ReplicaState) -> tuple[History, str]:
@@ -94,22 +94,28 @@ def record_state(history: History, state: ReplicaState) -> tuple[History, str]:
 
 
 def record_reads(
-    history: History, replica_id: int, *, is_asked: bool, answers: tuple[int, ...], is_lost: bool
+    history: History,
+    replica_id: int,
+    *,
+    started: tuple[int, ...],
+    answers: tuple[tuple[int, int], ...],
+    lost: tuple[int, ...],
 ) -> tuple[History, str]:
     """Return the history after reads were started, answered or lost, and the fault or "".
 
-    An answer must include everything that was committed when the read started (thesis 6.4).
+    `started` and `lost` are ids of reads, and `answers` are (id, read index). An answer must
+    include everything that was committed when its read started (thesis 6.4).
     """
     asked = dict(history.asked)
-    if is_asked:
-        asked[replica_id] = len(history.committed)
+    for read_id in started:
+        asked[replica_id, read_id] = len(history.committed)
     fault = ""
-    for index in answers:
-        known = asked.pop(replica_id, 0)
+    for read_id, index in answers:
+        known = asked.pop((replica_id, read_id), 0)
         if index < known:
             fault = f"pi{replica_id} answers a read from entry {index}, {known} were committed"
-    if is_lost:
-        asked.pop(replica_id, None)
+    for read_id in lost:
+        asked.pop((replica_id, read_id), None)
     return history._replace(asked=tuple(sorted(asked.items()))), fault
 
 

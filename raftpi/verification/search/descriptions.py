@@ -21,6 +21,7 @@ WORDS = {
     "fast": "the disk is fast again",
     "snapshot": "a snapshot of its state is on the disk",
     "read": "a client reads",
+    "read overdue": "has waited for a read index for a heartbeat interval",
     "propose": "a client writes",
     "election timeout": "election timeout",
     "heartbeat": "heartbeat timer",

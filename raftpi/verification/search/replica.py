@@ -8,6 +8,7 @@ everything older than one such timeout counts as equally old.
 
 from collections import deque
 from dataclasses import dataclass, replace
+from itertools import count
 
 from raftpi.raft import invariants, membership
 from raftpi.raft.configuration import Member, Timing
@@ -129,6 +130,7 @@ class ReplicaStep:
     def __init__(self, old: Replica, rules: Rules) -> None:
         """Start from the state `old`, which is not changed."""
         self.sent: list[Message] = []
+        self.reads_started: list[int] = []
         self.reads: list[ReadReady] = []
         self.reads_lost: list[int] = []
         self._rules = rules
@@ -193,6 +195,10 @@ class ReplicaStep:
             self._step(Timer.QUORUM)
         elif kind == "full":
             self._fill(DiskCapacity(more[0]))
+        elif kind == "read":
+            self._read()
+        elif kind == "read overdue":
+            self._state.reads.request_sent_us = LONG_AGO_US
         elif kind == "later":
             _advance_time(self._state)
         elif kind == "vote ahead":
@@ -210,8 +216,6 @@ class ReplicaStep:
             return TIMERS[kind]
         if kind == "propose":
             return Propose((b"x",))
-        if kind == "read":
-            return Read(1)
         if kind == "transfer":
             return TransferLeadership(numbers[0])
         if kind in ("add", "replace", "remove"):
@@ -272,6 +276,13 @@ class ReplicaStep:
         if self._rules.remembers_last_write:
             self._before = self._disk
         self._disk = self._disk.written(batch)
+
+    def _read(self) -> None:
+        """Start a read. It gets the lowest id that is free, so that fewer states differ."""
+        taken_ids = open_read_ids(self._state)
+        read_id = next(number for number in count(1) if number not in taken_ids)
+        self.reads_started.append(read_id)
+        self._step(Read(read_id))
 
     def _fill(self, room: DiskCapacity) -> None:
         """Make the disk full, so that the writes under way fail."""
@@ -345,6 +356,13 @@ def start_raft(replica_id: int, disk: DiskContents, *, start_count: int = 1) -> 
     )
 
 
+def open_read_ids(state: ReplicaState) -> list[int]:
+    """Return the ids of this replica's own reads that wait for their answers."""
+    reads = state.reads
+    waiting = [*reads.waiting, *[read for _, _, in_round in reads.in_round for read in in_round]]
+    return [*reads.forwarded, *[read_id for asker, read_id in waiting if asker == state.replica_id]]
+
+
 def _members_after(state: ReplicaState, kind: str, numbers: list[int]) -> tuple[Member, ...]:
     configuration = state.log.cluster
     if kind == "remove":
@@ -377,7 +395,8 @@ def _normalize_times(state: ReplicaState, *, has_clock: bool) -> None:
     """
     timers, leadership = state.timers, state.leadership
     timers.heartbeat_us = timers.quorum_us = timers.transfer_us = FAR_US
-    state.reads.request_sent_us = NOW_US
+    if not state.reads.forwarded:  # otherwise it tells whether the request is overdue
+        state.reads.request_sent_us = NOW_US
     state.refused_pre_vote = None
     state.hint_attempts_left = 0
     for progress in leadership.progress.values():

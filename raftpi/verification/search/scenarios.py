@@ -279,7 +279,8 @@ def _deliver_until_joint(space: StateSpace, cluster: ClusterState) -> ClusterSta
 
 ELECTION = {"election timeout": 1}
 TRANSFER = {"transfer": 1, "transfer timeout": 1}
-READ = {"read": 1}
+# A follower repeats a request that is overdue when the next heartbeat arrives.
+READ = {"read": 1, "read overdue": 1}
 # Each kind once.
 ANYTHING = dict.fromkeys(INTERVENTIONS, 1)
 
@@ -373,6 +374,13 @@ SCENARIOS: dict[str, Scenario] = {
         start=elected,
         setting=Setting(interventions=ELECTION | {"full": 1, "transfer": 1}, lost=HEARTBEATS),
     ),
+    "full-disk-writing": Scenario(
+        description="a disk becomes full while a write is under way",
+        start=elected,
+        setting=Setting(
+            interventions={"full": 1, "propose": 1}, lost=HEARTBEATS, rules=WRITES_TAKE_TIME
+        ),
+    ),
     "full-disk-snapshot": Scenario(
         description="a follower whose disk is full needs a snapshot",
         start=elected,
@@ -428,6 +436,18 @@ SCENARIOS: dict[str, Scenario] = {
             lost=(HeartbeatResponse,),
             rules=Rules(counts_starts=True),
             forgets_messages=False,
+        ),
+    ),
+    "read-overlap": Scenario(
+        description="a second read begins while the first one waits, and a client writes",
+        start=confirming,
+        setting=Setting(interventions=READ | {"read": 2, "propose": 1}),
+    ),
+    "read-no-quorum": Scenario(
+        description="a leader with waiting reads steps down, because no quorum answers",
+        start=confirming,
+        setting=Setting(
+            interventions=READ | ELECTION | {"no quorum": 1}, lost=(HeartbeatResponse,)
         ),
     ),
     "read-minority": Scenario(

@@ -107,12 +107,16 @@ class ReplicaRecord:
 
 @dataclass(frozen=True, slots=True)
 class StepOutcome:
-    """The result of a step: the replica's next state, its messages and reads, and a fault or ""."""
+    """The result of a step: the replica's next state, its messages and reads, and a fault or "".
+
+    The reads are in the form that `checks.record_reads` takes.
+    """
 
     state: int
     sent: int
-    reads: tuple[int, ...]
-    reads_lost: bool
+    reads_started: tuple[int, ...]
+    reads: tuple[tuple[int, int], ...]
+    reads_lost: tuple[int, ...]
     fault: str
 
 
@@ -285,7 +289,7 @@ class StateSpace:
             if not outcome.sent and isinstance(event, int):
                 self.records[number].without_effect |= 1 << event
             return None, ""
-        history, fault = self._check_promises(history, position, event, outcome)
+        history, fault = self._check_promises(history, position, outcome)
         if not isinstance(event, int) and event[0] == PUT_BACK:
             sent &= ~self._of[position]  # the replica was off for longer than messages travel
         sent |= new
@@ -334,13 +338,19 @@ class StateSpace:
         try:
             step = self.run(replica, event)
         except InvariantError as error:
-            return StepOutcome(0, 0, (), False, str(error))
+            return StepOutcome(0, 0, (), (), (), str(error))
         sent = 0
         for message in step.sent:
             if message.receiver in self.ids and not isinstance(message, self.setting.lost):
                 sent |= 1 << self._number_message(message)
-        reads = tuple([read.index for read in step.reads])
-        return StepOutcome(self._intern(step.replica), sent, reads, bool(step.reads_lost), "")
+        return StepOutcome(
+            state=self._intern(step.replica),
+            sent=sent,
+            reads_started=tuple(step.reads_started),
+            reads=tuple([(read.read_id, read.index) for read in step.reads]),
+            reads_lost=tuple(step.reads_lost),
+            fault="",
+        )
 
     def run(self, replica: Replica, event: Event) -> ReplicaStep:
         """Let a replica handle an event. Raises InvariantError if an invariant is broken."""
@@ -387,9 +397,7 @@ class StateSpace:
             self.histories.append(history)
         return number
 
-    def _check_promises(
-        self, history: int, position: int, event: Event, outcome: StepOutcome
-    ) -> tuple[int, str]:
+    def _check_promises(self, history: int, position: int, outcome: StepOutcome) -> tuple[int, str]:
         """Return the number of the history after a step, and the fault or ""."""
         key = (history, outcome.state)
         checked = self._checked.get(key)
@@ -398,15 +406,14 @@ class StateSpace:
             after, fault = checks.record_state(self.histories[history], state)
             checked = self._checked[key] = (self._number_history(after), fault)
         history, fault = checked
-        is_read = event == ("read",)
-        if fault or not (is_read or outcome.reads or outcome.reads_lost):
+        if fault or not (outcome.reads_started or outcome.reads or outcome.reads_lost):
             return history, fault
         after, fault = checks.record_reads(
             self.histories[history],
             self.ids[position],
-            is_asked=is_read,
+            started=outcome.reads_started,
             answers=outcome.reads,
-            is_lost=outcome.reads_lost,
+            lost=outcome.reads_lost,
         )
         return self._number_history(after), fault
 

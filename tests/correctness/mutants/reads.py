@@ -1,4 +1,4 @@
-"""Bugs of reads that a follower confirms. Each leaves out one condition."""
+"""Bugs of reads that a follower confirms, and of reads that overlap."""
 
 from raftpi.raft import read_index, roles
 from raftpi.raft.state import ReadState
@@ -123,5 +123,31 @@ mistake(
     read_index.on_request_read_index,
     "(read,)",
     "(read, *(one for _, _, reads in state.reads.in_round for one in reads))",
+    "L",
+)
+mistake(
+    "read_joins_repeated_request",
+    "a later read joins a request that is repeated, and gets the answer to its first copy",
+    read_index.resend_request,
+    "_send_request(state)",
+    "state.reads.forwarded += [read_id for _, read_id in state.reads.waiting];"
+    " state.reads.waiting = []; _send_request(state)",
+    "L",
+)
+mistake(
+    "read_joins_answer",
+    "the answer to a request also serves the reads that began after it was sent",
+    read_index.on_request_read_index_response,
+    "for read_id in state.reads.forwarded:",
+    "while state.reads.waiting: state.reads.forwarded.append(state.reads.waiting.pop()[1])\n"
+    "    for read_id in state.reads.forwarded:",
+    "L",
+)
+mistake(
+    "read_joins_round",
+    "a round of heartbeats also serves the reads that began after it was sent",
+    read_index.answer_confirmed_reads,
+    "_answer(state, reads, index)",
+    "_answer(state, (*reads, *state.reads.waiting), index); state.reads.waiting = []",
     "L",
 )

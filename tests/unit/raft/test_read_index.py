@@ -166,6 +166,21 @@ def test_a_lost_read_index_request_is_repeated_after_a_heartbeat() -> None:
     assert request_of(replica) == first
 
 
+def test_a_later_read_does_not_join_a_repeated_request() -> None:
+    """The answer may be to the first copy, and then lacks what was committed in between."""
+    replica = follower()
+    ask(replica, 7)
+    first = request_of(replica)
+    ask(replica, 8)
+    replica.now_us += TIMING.heartbeat_us
+    replica.receive_heartbeat(2, 2)
+    assert request_of(replica) == first
+    index_from(replica, first.request_id, 5)
+    assert [(r.read_id, r.index) for r in replica.ready.reads] == [(7, 5)]
+    index_from(replica, request_of(replica).request_id, 6)
+    assert [(r.read_id, r.index) for r in replica.ready.reads] == [(8, 6)]
+
+
 def test_a_recent_read_index_request_is_not_repeated() -> None:
     replica = follower()
     replica.now_us += 2 * TIMING.heartbeat_us

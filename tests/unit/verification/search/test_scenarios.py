@@ -3,6 +3,7 @@
 import pytest
 
 from raftpi.raft.messages import HeartbeatResponse
+from raftpi.verification.search.actions import INTERVENTIONS
 from raftpi.verification.search.exhaustive import search
 from raftpi.verification.search.scenarios import SCENARIOS, Size
 from raftpi.verification.search.state_space import StateSpace
@@ -26,6 +27,12 @@ def check(name: str) -> None:
 @pytest.mark.parametrize("name", names(Size.QUICK))
 def test_no_order_of_events_breaks_a_promise(name: str) -> None:
     check(name)
+
+
+def test_each_intervention_is_in_a_quick_scenario() -> None:
+    used = {kind for name in names(Size.QUICK) for kind in SCENARIOS[name].setting.interventions}
+    # A replacement is too large. Quick scenarios start in the middle of one.
+    assert set(INTERVENTIONS) - used == {"replace"}
 
 
 @pytest.mark.parametrize("name", ["read-election", "read-transfer", "read-late"])

@@ -8,15 +8,15 @@ from raftpi.verification.sim.run import run_seed, run_seeds
 from tests.correctness.mutants.hunt import SEED_COUNT
 from tests.support.soak import soak_except, soak_size
 
-# Seeds that have found a bug in the nodes or in the simulator:
+# Seeds that once found a bug in the nodes or in the simulator. Each change of the code changes the
+# runs, so they may miss it today. tests/correctness/mutants has the bugs that must still be found.
 # - 67: an acknowledgement was checked against an entry that a later leader had just sent.
 # - 312: empty log segments were created without end.
 # - 1799, 2174: messages of a replica that an old log did not list as a member were ignored.
-# - 3442: each response to an append from before a dropped message filled the pipeline again.
 # - 3635, 14136, 23551: a slow leader or a slow disk needs more time to make progress.
 # - 13073: a removed replica did not campaign, although no other could win.
 # - 23761: a disk was replaced that an uncommitted configuration had made necessary.
-SEEDS_WITH_FORMER_BUGS = (67, 312, 1799, 2174, 3442, 3635, 13073, 14136, 23551, 23761)
+SEEDS_WITH_FORMER_BUGS = (67, 312, 1799, 2174, 3635, 13073, 14136, 23551, 23761)
 SOAK_COUNT = soak_size(40, full=5_000)
 
 pytestmark = pytest.mark.slow
