@@ -105,6 +105,15 @@ def test_the_longest_time_to_live_is_that_of_leases_with_locks() -> None:
     assert (one.machine.longest_ttl_ms, restored.longest_ttl_ms) == (90_000, 90_000)
 
 
+def test_the_longest_time_to_live_includes_leases_that_wait_for_a_lock() -> None:
+    """A waiter may have got the lock in entries that a recovery loses."""
+    cluster = Driver()
+    for ttl_ms in (5_000, 90_000):
+        cluster.run(Lock(name=b"l", lease=cluster.grant(ttl_ms), value=b""))
+    restored = restored_from(blocks_of(cluster.machine.view()))
+    assert (cluster.machine.longest_ttl_ms, restored.longest_ttl_ms) == (90_000, 90_000)
+
+
 def test_the_longest_time_to_live_does_not_grow_with_each_recovery() -> None:
     one = driver(state(longest_ttl_ms=60_000))
     one.run(Lock(name=b"l", lease=one.grant(5_000), value=b""))
