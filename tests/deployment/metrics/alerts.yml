@@ -44,7 +44,7 @@ tests:
       - {series: 'raftpi_role{job="raftpi", instance="pi1", role="leader"}', values: "1x400"}
       - {series: 'raftpi_peer_silent{job="raftpi", instance="pi1", peer="pi3"}', values: "1x400"}
       - {series: 'raftpi_backup_age_seconds{job="raftpi", instance="pi1"}', values: "172801+15x400"}
-      - {series: 'raftpi_term{job="raftpi", instance="pi1"}', values: "0+1x400"}
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="elections"}', values: "1x400"}
       - {series: 'raftpi_lag_seconds{job="raftpi", instance="pi1"}', values: "31x400"}
       - {series: 'raftpi_data_bytes{job="raftpi", instance="pi1"}', values: "91x400"}
       - {series: 'raftpi_data_limit_bytes{job="raftpi", instance="pi1"}', values: "100x400"}
@@ -74,6 +74,7 @@ tests:
           - {labels: '{alertname="RaftpiNoLeader"}', value: 1}
           - {labels: '{alertname="RaftpiNodeDown"}', value: 1}
           - {labels: '{alertname="RaftpiNodeLags"}', value: 1}
+          - {labels: '{alertname="RaftpiProblem"}', value: 1}
           - {labels: '{alertname="RaftpiQuorumAtRisk"}', value: 1}
 
   - name: no backup has an age
@@ -130,3 +131,20 @@ tests:
       - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="silent:pi1"}', values: "_x40 1x20 stale"}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}
+
+  - name: transfers are no elections
+    interval: 1m
+    input_series:
+      - {series: 'raftpi_term{job="raftpi", instance="pi1"}', values: "1+1x20"}
+    alert_rule_test:
+      - {alertname: RaftpiLeadersChange, eval_time: 15m}
+
+  - name: a lasting problem is an alert also if scrapes are minutes apart
+    interval: 3m
+    input_series:
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="silent:pi3"}', values: "1x10"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="RaftpiProblem"}', value: 1}
