@@ -8,11 +8,16 @@ answer.
 import os
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 
+from raftpi.health.board_problems import BACKUP_DISK_REMEDY
 from raftpi.health.problem import OVERDUE_US
+from raftpi.health.problem_kinds import Kind
 from raftpi.recovery.copies import Copy, copies_in, newest_age_s
+from raftpi.status import ProblemStatus
 from raftpi.system import clock
+from raftpi.system.mounts import Medium, device_number, medium_of
 
 LOOK_S = 60.0
 HANG_US = 300_000_000
@@ -32,6 +37,8 @@ class BackupMonitor:
         self._configured_us = 0
         self._looks_since_us: int | None = None
         self._had_copies: Path | None = None
+        self._device: str | None = None
+        self._medium = Medium.UNKNOWN
 
     def use(self, directory: Path | None, config_path: str = "") -> None:
         """Look at this directory from now on; None means that there is none.
@@ -66,6 +73,14 @@ class BackupMonitor:
             return "the backup directory does not answer"
         return self._failure
 
+    def problems(self, name: str) -> list[ProblemStatus]:
+        """Return a problem if the backups are only in memory. `name` is that of this board."""
+        if self._medium is not Medium.MEMORY:
+            return []
+        reason = f"the backups of {name} are in memory, so they are lost at power-off"
+        problem_id = Kind.BACKUP_IN_MEMORY.id(name)
+        return [ProblemStatus(id=problem_id, reason=reason, remedy=BACKUP_DISK_REMEDY)]
+
     def _run(self) -> None:
         while True:
             self._is_changed.clear()
@@ -81,6 +96,8 @@ class BackupMonitor:
         except OSError as error:
             if directory != STATE_DIRECTORY or not isinstance(error, FileNotFoundError):
                 failure = f"cannot read the backup directory {directory}: {error.strerror}"
+        # A directory that the sandbox hides would seem to be in memory.
+        self._update_medium(None if failure else directory)
         if copies:
             self._had_copies = directory
         elif directory is not None and directory == self._had_copies:
@@ -90,6 +107,18 @@ class BackupMonitor:
             # This also holds after a restart, and while other boards have backups.
             failure = failure or f"there is no backup in {directory}"
         self._failure, self._found = failure, _look(copies)
+
+    def _update_medium(self, directory: Path | None) -> None:
+        """Read the table of mounts, but only if the directory is on another file system now."""
+        if directory is None:
+            self._device = None
+            self._medium = Medium.UNKNOWN
+            return
+        with suppress(OSError):
+            device = device_number(directory if directory.exists() else directory.parent)
+            if device != self._device:
+                self._device = device
+                self._medium = medium_of(directory)
 
 
 def _age_us(path: str) -> int:

@@ -4,7 +4,9 @@ from pathlib import Path
 
 from raftpi.doctor.finding import CheckResult, advice, ok, problem, unknown
 from raftpi.formats.units import shown_duration
+from raftpi.health.board_problems import BACKUP_DISK_REMEDY
 from raftpi.recovery.copies import copies_in, newest_age_s
+from raftpi.system.mounts import Medium, medium_of
 
 NAME = "backups"
 HOUR_S = 3600
@@ -23,6 +25,9 @@ def check_backups(directory: Path, cluster_id: int, now_s: float) -> CheckResult
         return advice(NAME, f"there is no {directory}", MAKE_ONE)
     except OSError as error:
         return problem(NAME, f"cannot read {directory}: {error.strerror}", "check its disk")
+    if medium_of(directory) is Medium.MEMORY:
+        text = f"{directory} is in memory, so the backups are lost at power-off"
+        return advice(NAME, text, BACKUP_DISK_REMEDY)
     if not cluster_id:
         return unknown(NAME, "the node does not say to which cluster it belongs")
     age_s = newest_age_s(copies, cluster_id, now_s)

@@ -6,7 +6,9 @@ from collections.abc import Callable
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.errors import UsageError
 from raftpi.formats.units import parse_duration_s
+from raftpi.health.board_problems import POWER_REMEDY
 from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
+from raftpi.system.voltage import alarm_path
 
 ASK_SYSTEMD = ("systemctl", "show", "--value")
 
@@ -151,7 +153,6 @@ def groups_of(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
 # --- power supply ---------------------------------------------------------------------------
 
 POWER_NAME = "power supply"
-POWER_REMEDY = "use a better power supply (5.1 V) and a short, thick cable"
 # Bits of `vcgencmd get_throttled`: raspberrypi.com/documentation/computers/os.html
 LOW_NOW, HOT_NOW = 1 << 0, 1 << 2
 LOW_BEFORE, HOT_BEFORE = 1 << 16, 1 << 18
@@ -208,12 +209,11 @@ def _throttled(board: HostSystem) -> int | None:
 
 
 def _alarm(board: HostSystem) -> bool | None:
-    for name in board.names("sys/class/hwmon"):
-        folder = f"sys/class/hwmon/{name}"
-        if board.read(f"{folder}/name") == "rpi_volt":
-            value = board.read(f"{folder}/in0_lcrit_alarm")
-            return None if value is None else value != "0"
-    return None
+    path = alarm_path(board.root)
+    if path is None:
+        return None
+    value = board.read(str(path.relative_to(board.root)))
+    return None if value is None else value != "0"
 
 
 # --- processor ------------------------------------------------------------------------------

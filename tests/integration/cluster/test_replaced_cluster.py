@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 from raftpi.client import Client
+from raftpi.config.file import load_config
+from raftpi.daemon.crash_count import CrashCount
 from raftpi.errors import DirectoryRefused
 from raftpi.health.status_led import NEEDS_PERSON, led_state
 from tests.integration.cluster.guarded import GuardedCluster
@@ -31,6 +33,8 @@ def test_old_boards_with_keys_stop_beside_the_new_cluster(tmp_path: Path) -> Non
         for node_id in (2, 3):
             assert cluster.wait(node_id, 20) == DirectoryRefused.exit_code
             assert "sudo raftpi rejoin --force --start" in cluster.log(node_id)
+            data = load_config(str(cluster.home(node_id) / "raftpi.toml")).node.data
+            assert CrashCount(data, 0).count == 0
         with Client(key=cluster.key_file("anna"), timeout_s=20) as anna:
             entry = anna.get("heating")
             assert entry is not None

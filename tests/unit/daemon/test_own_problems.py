@@ -1,6 +1,8 @@
 """The daemon judges its disk and its next start, and counts its crashes."""
 
 import os
+import re
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -8,14 +10,16 @@ import pytest
 
 from raftpi.config.file import load_config
 from raftpi.config.report_file import Report, report_path, write_report
-from raftpi.daemon import board_files, own_problems
+from raftpi.daemon import board_files, low_voltage, own_problems
 from raftpi.daemon.board_files import BoardFiles
-from raftpi.daemon.crash_count import CrashCount
+from raftpi.daemon.crash_count import MANUAL_ACTION_ERRORS, CrashCount
 from raftpi.health.problem import QUIET_US
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import ProblemStatus, pack_status, unpack_status
 from raftpi.system import clock
+from raftpi.system.durations import HOUR_US
 from raftpi.system.mounts import device_number
+from tests import ROOT
 from tests.support.fake_feeds import make_status
 from tests.support.waiting import wait_until
 
@@ -106,3 +110,59 @@ def test_a_quiet_hour_ends_the_count(tmp_path, stored, count):
     assert crashes.count == count
     crashes.update(QUIET_US + 5)
     assert (crashes.count, CrashCount(tmp_path, 0).count) == (0, 1)
+
+
+def crash_after(data, *minutes):
+    for run_minutes in minutes:
+        crashes = CrashCount(data, 0)
+        crashes.update(0)
+        crashes.update(run_minutes * 60_000_000)
+
+
+@pytest.mark.parametrize(
+    ("minutes", "found"),
+    [
+        ([65] * 3, []),
+        ([65] * 4, ["crashes:pi1"]),
+        ([65, 5] * 4, ["crashes:pi1"]),
+        ([11 * 60] * 4, ["crashes:pi1"]),
+        ([13 * 60] * 9, []),
+        ([600, 5, 5, 5, 5], []),  # those are `crash_count`, which ends after an hour
+    ],
+)
+def test_crashes_after_long_runs_are_a_problem(path, minutes, found):
+    crash_after(load_config(str(path)).node.data, *minutes)
+    assert ids(files_of(path)) == found
+
+
+@pytest.mark.parametrize(
+    ("off_hours", "run_hours", "count"), [(0, 11, 4), (0, 12, 0), (13, 0, 0), (-99, 0, 4)]
+)
+def test_they_end_after_twelve_hours_in_which_it_ran_or_was_off(
+    tmp_path, off_hours, run_hours, count
+):
+    crash_after(tmp_path, *[65] * 4)
+    written_s = time.time() - off_hours * 3600
+    os.utime(tmp_path / "start-count", (written_s, written_s))
+    crashes = CrashCount(tmp_path, 0)
+    crashes.update(run_hours * HOUR_US)
+    assert crashes.long_run_count == count
+
+
+def test_the_exits_that_are_no_crashes_are_those_after_which_systemd_does_not_restart():
+    unit = (ROOT / "systemd/raftpi.service").read_text()
+    (codes,) = re.findall(r"(?m)^RestartPreventExitStatus=(.*)", unit)
+    assert codes.split() == [str(error.exit_code) for error in MANUAL_ACTION_ERRORS]
+
+
+def test_a_low_voltage_that_lasts_is_a_problem(path, tmp_path, monkeypatch):
+    sensor = tmp_path / "sys/class/hwmon/hwmon0"
+    sensor.mkdir(parents=True)
+    (sensor / "name").write_text("rpi_volt\n")
+    (sensor / "in0_lcrit_alarm").write_text("1\n")
+    monkeypatch.setattr(low_voltage, "ROOT", tmp_path)
+    files = files_of(path)
+    assert ids(files) == []
+    later_us = clock.now_us() + low_voltage.SHORT_US
+    monkeypatch.setattr(clock, "now_us", lambda: later_us)
+    assert ids(files) == ["low_voltage:pi1"]

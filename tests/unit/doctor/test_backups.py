@@ -6,9 +6,16 @@ import pytest
 
 from raftpi.doctor.backups import check_backups
 from raftpi.doctor.finding import Severity
+from raftpi.system.mounts import Medium
 from tests.unit.recovery.saved_copies import CLUSTER, DAY_S, save_copy
 
 NOW_S = 1_800_000_000
+
+
+@pytest.fixture(autouse=True)
+def _on_a_disk(monkeypatch):
+    """The temporary directory may be in memory."""
+    monkeypatch.setattr("raftpi.doctor.backups.medium_of", lambda _: Medium.DISK)
 
 
 @pytest.mark.parametrize(
@@ -32,3 +39,10 @@ def test_the_copies_are_judged(tmp_path: Path, copies, severity: Severity, text:
 def test_without_a_directory_or_a_cluster_nothing_is_ok(tmp_path: Path) -> None:
     assert check_backups(tmp_path / "none", CLUSTER, NOW_S).severity is Severity.ADVICE
     assert check_backups(tmp_path, 0, NOW_S).severity is Severity.UNKNOWN
+
+
+def test_a_new_copy_in_memory_is_not_ok(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("raftpi.doctor.backups.medium_of", lambda _: Medium.MEMORY)
+    save_copy(tmp_path, NOW_S)
+    result = check_backups(tmp_path, CLUSTER, NOW_S)
+    assert (result.severity, "is in memory" in result.text) == (Severity.ADVICE, True)
