@@ -202,3 +202,13 @@ def test_compare_names_the_board_and_the_key(client, run, monkeypatch) -> None:
     monkeypatch.setattr("raftpi.client.tools.comparison.compare_replicas", lambda _: found)
     code, out, _ = run("status", "--compare")
     assert (code, "the data of pi2 differs" in out, "'boiler'" in out) == (1, True, True)
+
+
+def test_two_voters_get_a_further_line_and_the_same_exit_code(client, run) -> None:
+    client.surveyed = [replace(LEADER, voter_count=2), replace(FOLLOWER, voter_count=2)]
+    code, out, _ = run("status", "--check")
+    first, note = out.splitlines()
+    assert (code, first) == (0, "The cluster is healthy.")
+    assert note.startswith("With two voters, no board may fail.")
+    code, _, err = run("status")
+    assert (code, note in err) == (0, True)

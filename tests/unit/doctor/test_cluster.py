@@ -96,3 +96,10 @@ def test_without_a_key_silent_members_are_no_problem(judge, own):
     assert "manual action" in judge(replace(own, needs_person="x"), may_ask_all=False)[0].text
     [result] = judge(error="you have no key", may_ask_all=False)
     assert (result.severity, result.remedy) == (Severity.UNKNOWN, "run this with sudo")
+
+
+def test_few_voters_are_advice_after_the_healthy_result(judge):
+    first, second = judge(*(status(n, voter_count=2) for n in (1, 2, 3)))
+    assert (first.name, first.severity) == ("cluster", Severity.OK)
+    assert (second.name, second.severity) == ("cluster, also", Severity.ADVICE)
+    assert second.text.startswith("With two voters")

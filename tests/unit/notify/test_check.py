@@ -161,3 +161,12 @@ def test_a_disabled_unit_reaches_the_verdict_of_another_board(boards, monkeypatc
     monkeypatch.setattr(installation, "SERVICE_RUNTIME", boards.configs[3].node.runtime)
     monkeypatch.setattr(installation, "IS_ENABLED", ["echo", answer])
     assert (len(boards.run(12)), boards.ids()) == (len(ids), ids)
+
+
+def test_two_voters_send_nothing_but_each_message_names_them(boards):
+    boards.changes = {n: {"voter_count": 2} for n in ALL}
+    assert boards.run(12) == []
+    assert boards.heartbeats
+    boards.changes[2]["backup_failure"] = "gone"
+    (told,) = boards.run(12)
+    assert "\nWith two voters" in told.text
