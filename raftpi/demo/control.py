@@ -16,6 +16,7 @@ from raftpi.client import Client
 from raftpi.client.tools.text_commands import ListKeys, TextCommand
 from raftpi.command import Get, Item, Written
 from raftpi.demo.monitor import UPDATE_S, DemoMonitor
+from raftpi.demo.services import ServiceMonitor
 from raftpi.demo.text import (
     Action,
     Control,
@@ -50,6 +51,7 @@ class DemoSession:
         names: dict[int, str],
         cluster: "DemoCluster",
         monitor: DemoMonitor,
+        services: ServiceMonitor,
         store: "DemoStoreClient",
         actions: "Actions",
         clock_us: Callable[[], int],
@@ -58,6 +60,7 @@ class DemoSession:
         """`names` are the nodes' names by id. `ending` is set when the demo ends."""
         self.names = names
         self.monitor = monitor
+        self.services = services
         self._cluster = cluster
         self._store = store
         self._actions = actions
@@ -78,7 +81,8 @@ class DemoSession:
         self.failure: RaftpiError | None = None
 
     def start(self) -> None:
-        """Start to follow the nodes, in a thread."""
+        """Start to follow the nodes and the services, in threads."""
+        self.services.start()
         self._monitoring = self._monitor_thread.submit(self._follow_nodes)
 
     def is_over(self) -> bool:
@@ -132,6 +136,8 @@ class DemoSession:
     def _follow_nodes(self) -> None:
         while not self._ending.is_set():
             self.monitor.wait_and_update(UPDATE_S)
+            for text in self.services.update(self.monitor.boards()):
+                self.monitor.log(text)
             self._had_leader = self._had_leader or self.monitor.leader() is not None
             now_us = self._clock_us()
             is_due = now_us - self._checked_us >= _CHECK_INTERVAL_S * 1_000_000
@@ -423,20 +429,20 @@ class DemoStoreClient:
     """The demo's client of the cluster. All methods may be called from several threads."""
 
     def __init__(self, endpoints: Sequence[str]) -> None:
-        self._client = Client(list(endpoints), timeout_s=TIMEOUT_S)
+        self.client = Client(list(endpoints), timeout_s=TIMEOUT_S)
 
     def run(self, command: TextCommand) -> WriteResult | ReadResult:
         """Run a command and wait for its outcome. Raises RaftpiError."""
         if isinstance(command, Get):
-            return ReadResult(items=self._client.ask(command).items)
+            return ReadResult(items=self.client.ask(command).items)
         if isinstance(command, ListKeys):
             return ReadResult(
                 items=tuple(
                     Item(key=entry.key, value=entry.value, revision=entry.revision)
-                    for entry in self._client.list(command.prefix)
+                    for entry in self.client.list(command.prefix)
                 )
             )
-        committed = self._client.submit(command)
+        committed = self.client.submit(command)
         return WriteResult(
             changed=isinstance(committed.result, Written),
             index=committed.index,
@@ -449,7 +455,7 @@ class DemoStoreClient:
 
         Raises Refused if the node rejects this, Unavailable or Timeout if it does not answer.
         """
-        self._client.chaos(
+        self.client.chaos(
             node_id,
             blocked_in=faults.cut_from,
             blocked_out=faults.cut_from,
@@ -459,4 +465,4 @@ class DemoStoreClient:
 
     def close(self) -> None:
         """Close all connections. Calls that still wait end at once."""
-        self._client.close()
+        self.client.close()

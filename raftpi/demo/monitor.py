@@ -14,9 +14,11 @@ from gpiozero.pins.mock import MockFactory, MockPWMPin
 from raftpi.client.tools.cluster_monitor import StatusFeeds
 from raftpi.client.tools.status_changes import connection_changes, is_same_process, status_changes
 from raftpi.demo.text import NodeDisplay, highest_index, node_display
+from raftpi.formats.json_documents import NodeView
 from raftpi.health.leader import newest_leader
 from raftpi.health.status_led import HUNG_AFTER_US, Rgb
 from raftpi.led.gpio import LedDriver
+from raftpi.one_board.locations import Boards
 from raftpi.status import NodeStatus
 
 # How often the demo updates LEDs, screen and texts, even if no new status arrives.
@@ -149,6 +151,10 @@ class DemoMonitor:
             for status, age_us, connected in self.statuses().values()
             if connected and age_us <= HUNG_AFTER_US
         )
+
+    def boards(self) -> Boards:
+        """Return what the statuses say on the boards of services."""
+        return Boards(NodeView(*latest) for latest in self.statuses().values())
 
     def leader(self) -> NodeStatus | None:
         """Return the status of the current leader, or None."""

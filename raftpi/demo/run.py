@@ -26,6 +26,7 @@ from raftpi.client import AsyncClient
 from raftpi.client.tools.cluster_monitor import StatusFeeds
 from raftpi.demo.control import Actions, DemoCluster, DemoSession, DemoStoreClient
 from raftpi.demo.monitor import UPDATE_S, DemoMonitor
+from raftpi.demo.sample_service import SampleService
 from raftpi.demo.text import USAGE, Action, Command, Control, log_line, parse_line
 from raftpi.errors import UsageError
 from raftpi.local_cluster.cluster import LocalCluster, spawn_gateways
@@ -113,6 +114,7 @@ def _make_session(
         names=names,
         cluster=demo_cluster,
         monitor=monitor,
+        services=SampleService(store.client, names.values(), ending),
         store=store,
         actions=Actions(demo_cluster, monitor, names, store.inject, drills, ending.is_set),
         clock_us=clock.now_us,
@@ -221,7 +223,7 @@ class TextInterface:
     def _run_line(self, line: str) -> bool:
         """Run one line and print its answer. Return False for `quit`."""
         try:
-            command = parse_line(line)
+            command = parse_line(line, self._session.names)
         except UsageError as error:
             self._write_line(f"> {line.strip()}\n✗ {error}")
             return True

@@ -4,7 +4,7 @@
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import ClassVar
@@ -20,6 +20,7 @@ from textual.widgets import Input, Static
 
 from raftpi.demo.control import DemoSession
 from raftpi.demo.monitor import UPDATE_S
+from raftpi.demo.services import service_lines
 from raftpi.demo.show_session import ShowSession
 from raftpi.demo.text import (
     USAGE,
@@ -34,6 +35,8 @@ from raftpi.demo.text import (
 )
 from raftpi.errors import UsageError
 from raftpi.health.status_led import Rgb, describe, glyph
+from raftpi.one_board.location_texts import Group, card_groups, notes_beside_cards
+from raftpi.one_board.locations import RUNNING_STATES
 
 # --- Widgets ---
 
@@ -207,16 +210,26 @@ class PanelLayout:
         return -(-node_count // self.columns) * self.panel_lines
 
 
-def panel_layout(width: int, height: int, node_count: int) -> PanelLayout:
-    """Return the layout with the largest panels that leaves enough lines for the other widgets."""
+def panel_layout(width: int, height: int, node_count: int, service_count: int = 0) -> PanelLayout:
+    """Return the layout with the largest panels that leaves enough lines for the other widgets.
+
+    With services, a large panel gets a line for their caption and one for each, as far as they fit.
+    """
     columns = max(1, min(node_count, width // LARGE_COLUMNS))
     rows = -(-node_count // columns)
     # Distribute the panels evenly: five as three and two, not as four and one.
     columns = -(-node_count // rows)
-    large = PanelLayout(columns=columns, panel_lines=LARGE_LINES)
-    if width >= LARGE_COLUMNS and large.height_lines(node_count) + _OTHER_LINES <= height:
-        return large
+    room_lines = (height - _OTHER_LINES) // rows
+    least_lines = LARGE_LINES
+    wanted_lines = LARGE_LINES
+    if service_count:
+        least_lines += 2
+        wanted_lines += 1 + service_count
+    if width >= LARGE_COLUMNS and least_lines <= room_lines:
+        return PanelLayout(columns=columns, panel_lines=min(wanted_lines, room_lines))
     columns = max(1, min(node_count, width // SMALL_COLUMNS))
+    if service_count and node_count + _OTHER_LINES <= height:
+        columns = 1  # the services need the whole width
     small = PanelLayout(columns=columns, panel_lines=SMALL_LINES)
     if small.height_lines(node_count) + _OTHER_LINES <= height:
         return small
@@ -302,15 +315,16 @@ class NodePanel(Static):
         self.set_class(lines < LARGE_LINES, "small")
         self._drawn = None
 
-    def show(self, node: NodeDisplay, rgb: Rgb) -> None:
-        """Draw the node if anything has changed."""
-        if (node, rgb) == self._drawn:
+    def show(self, node: NodeDisplay, rgb: Rgb, services: Sequence[Group]) -> None:
+        """Draw the node and its services if anything has changed."""
+        shown = (node, rgb, services, self.content_size.width)
+        if shown == self._drawn:
             return
-        self._drawn = (node, rgb)
-        is_large = self._lines >= LARGE_LINES
-        self.update(self._large(node, rgb) if is_large else self._small(node, rgb))
+        self._drawn = shown
+        draw = self._large if self._lines >= LARGE_LINES else self._small
+        self.update(draw(node, rgb, services))
 
-    def _large(self, node: NodeDisplay, rgb: Rgb) -> Text:
+    def _large(self, node: NodeDisplay, rgb: Rgb, services: Sequence[Group]) -> Text:
         led = f"{text_color(rgb)} on {screen_color(rgb)}"
         text = Text(no_wrap=True, overflow="ellipsis")
         text.append("     ", style=led).append(" ")
@@ -322,9 +336,11 @@ class NodePanel(Static):
         for line in lines[:-1]:
             text.append(line, style=style).append("\n")
         text.append(lines[-1], style="bold yellow")
+        for line in service_lines(services, self.content_size.width, self._lines - LARGE_LINES):
+            text.append(f"\n{line}", style=_service_style(services))
         return text
 
-    def _small(self, node: NodeDisplay, rgb: Rgb) -> Text:
+    def _small(self, node: NodeDisplay, rgb: Rgb, services: Sequence[Group]) -> Text:
         is_selected = self.has_class("selected")
         first, second = short_lines(node)
         text = Text(no_wrap=True, overflow="ellipsis")
@@ -332,10 +348,18 @@ class NodePanel(Static):
         text.append(f"{node.id}", style="bold reverse" if is_selected else "bold")
         text.append(" ")
         text.append(f" {glyph(node.led)} ", style=f"{text_color(rgb)} on {screen_color(rgb)}")
-        text.append(f" {node.role}", style="bold").append(f" {first}")
+        text.append(f" {node.name} {node.role}", style="bold")
+        for line in service_lines(services, self.content_size.width - len(text) - 1, 1):
+            text.append(f" {line}", style=_service_style(services))
+        text.append(f" {first}")
         if self._lines > SMALLEST_LINES:
             text.append(f"\n   {second}", style="dim")
         return text
+
+
+def _service_style(services: Sequence[Group]) -> str:
+    is_running = all(group.state in RUNNING_STATES for group in services)
+    return "bold cyan" if is_running else "bold yellow"
 
 
 # --- The application ---
@@ -366,6 +390,7 @@ class ClusterScreen(App[None]):
     Screen { layout: vertical; }
     #title { height: 1; padding: 0 1; background: $primary-darken-2; color: $text; }
     #nodes { layout: grid; grid-gutter: 0; height: auto; }
+    #notes { height: auto; max-height: 3; padding: 0 1; color: yellow; }
     #below { height: 1fr; layout: horizontal; }
     #below.stacked { layout: vertical; }
     #events, #answers { border-top: solid $surface-lighten-3; padding: 0 1; height: 1fr;
@@ -387,6 +412,10 @@ class ClusterScreen(App[None]):
         # Kept in attributes, because the last update may come after they were removed from the
         # screen, when a query would not find them.
         self._title = Static("", id="title", markup=False)
+        self._notes = AutoHeightText("", id="notes", markup=False)
+        self._notes.display = False
+        self._notes_text = ""
+        self._service_count = 0
         self._events = TailText(id="events")
         self._event_lines: deque[str] = deque(maxlen=MAX_SHOWN_EVENTS)
         self._event_count = 0
@@ -396,6 +425,7 @@ class ClusterScreen(App[None]):
         yield self._title
         with Container(id="nodes"):
             yield from self._panels.values()
+        yield self._notes
 
     def on_mount(self) -> None:
         self._events.border_title = "events"
@@ -411,8 +441,7 @@ class ClusterScreen(App[None]):
             return
         self._show_own_changes()
         monitor = self._shown.monitor
-        for display in monitor.displays():
-            self._panels[display.id].show(display, monitor.rgb(display.id))
+        self._show_panels()
         events, self._event_count = monitor.events_since(self._event_count)
         if events:
             self._event_lines.extend(event.line() for event in events)
@@ -422,8 +451,24 @@ class ClusterScreen(App[None]):
             title += f" · {self._hint}"
         self._title.update(Text(title, no_wrap=True))
 
+    def _show_panels(self) -> None:
+        monitor = self._shown.monitor
+        locations = self._shown.services.locations
+        # The panels only grow, so that a job does not move the screen twice at each run.
+        if len(locations) > self._service_count and self.is_running:
+            self._service_count = len(locations)
+            self._apply_layout(self.size.width, self.size.height)
+        for display in monitor.displays():
+            services = card_groups(locations, display.name)
+            self._panels[display.id].show(display, monitor.rgb(display.id), services)
+        notes = " ".join(notes_beside_cards(locations, list(self._shown.names.values())))
+        if notes != self._notes_text:
+            self._notes_text = notes
+            self._notes.show(Text(notes))
+            self._notes.display = bool(notes)
+
     def _apply_layout(self, width: int, height: int) -> None:
-        layout = panel_layout(width, height, len(self._panels))
+        layout = panel_layout(width, height, len(self._panels), self._service_count)
         nodes = self.query_one("#nodes")
         nodes.styles.grid_size_columns = layout.columns
         nodes.styles.grid_rows = str(layout.panel_lines)
@@ -454,8 +499,10 @@ class ShowScreen(ClusterScreen):
     """
     )
 
-    def __init__(self, session: ShowSession) -> None:
+    def __init__(self, session: ShowSession, dashboard: str | None = None) -> None:
+        """`dashboard` is a line with the dashboard's link, or with why there is none."""
         super().__init__(session)
+        self._dashboard = dashboard
         self._session = session
         self._seen = TailText(id="answers")
         self._seen.border_title = "what was seen"
@@ -466,7 +513,10 @@ class ShowScreen(ClusterScreen):
         with Horizontal(id="below"):
             yield self._seen
             yield self._events
-        yield Static("Pull any cable, or switch a board off.  q quit", id="keys")
+        lines = ["Pull any cable, or switch a board off.  q quit"]
+        if self._dashboard is not None:
+            lines.append(self._dashboard)
+        yield Static("\n".join(lines), id="keys", markup=False)
 
     def _show_own_changes(self) -> None:
         if lines := self._session.update():
@@ -629,7 +679,7 @@ class DemoScreen(ClusterScreen):
             self.action_leave_prompt()
             return
         try:
-            command = parse_line(message.text)
+            command = parse_line(message.text, self._session.names)
         except UsageError as error:
             self._answers.add_answered(message.text, f"✗ {error}")
             return

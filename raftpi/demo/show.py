@@ -13,21 +13,27 @@ from raftpi.transport.keys import ClientKey
 
 
 def run_show(
-    client: Client, key: ClientKey | None, say: Callable[[str], None], *, screen: bool
+    client: Client,
+    key: ClientKey | None,
+    say: Callable[[str], None],
+    *,
+    screen: bool,
+    dashboard: str | None = None,
 ) -> int:
     """Show the cluster until the user ends it. Return 1 if a confirmed write was lost, else 0.
 
-    `say` gets the result, and without `screen` all sentences. Raises the error with which the
-    cluster refuses the writes.
+    `say` gets the result, and without `screen` all sentences. `dashboard` is a line for the screen.
+    Raises the error with which the cluster refuses the writes.
     """
     ending = threading.Event()
     session = ShowSession(client, key, ending)
     with closing(session.monitor), ended_by_signals(ending), _writing(session, ending):
-        threading.Thread(target=session.follow_holders, daemon=True).start()
+        session.services.start()
         if screen:
             from raftpi.demo.screen import ShowScreen
 
-            ShowScreen(session).run()
+            # Without mouse events, the terminal lets the user click or copy the link.
+            ShowScreen(session, dashboard).run(mouse=dashboard is None)
         while not screen and not ending.wait(UPDATE_S):
             for line in session.update():
                 say(line)

@@ -2,17 +2,15 @@
 
 import threading
 import uuid
-from contextlib import suppress
 
 from raftpi.client import Client
 from raftpi.client.tools.cluster_monitor import open_status_feeds
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.demo.monitor import DemoMonitor
 from raftpi.demo.observer import Observer, Writer
-from raftpi.errors import RaftpiError
+from raftpi.demo.services import ServiceMonitor
 from raftpi.formats.json_documents import NodeView
 from raftpi.health.leader import newest_leader
-from raftpi.one_board.holders import holders
 from raftpi.status import NodeStatus
 from raftpi.system import clock
 from raftpi.transport.keys import ClientKey
@@ -24,7 +22,6 @@ PAUSED_S = 1.0
 # After so long without an update, this program was suspended, and its connections may have ended.
 SUSPENDED_S = 1.0
 RECONNECT_S = 3.0
-HOLDERS_POLL_S = 0.5
 
 
 def _now_s() -> float:
@@ -42,6 +39,7 @@ class ShowSession:
         self.writer = Writer(client, name, _now_s, TTL_S if can_expire else None)
         self.names = {member.node_id: member.name for member in members}
         self.monitor = DemoMonitor(self.names, open_status_feeds(members, key), clock.now_us)
+        self.services = ServiceMonitor(client, ending)
         # What to say if the key could not be deleted, else "".
         self.left_behind = ""
         self._can_expire = can_expire
@@ -49,16 +47,6 @@ class ShowSession:
         self._ending = ending
         self._updated_s = self._blind_until_s = _now_s()
         self._leader: NodeStatus | None = None
-        self._client = client
-        self._holders: dict[str, str] = {}
-        self._told_holders: dict[str, str] = {}
-
-    def follow_holders(self) -> None:
-        """Look where the services and jobs run, until the session is over."""
-        while not self._ending.wait(HOLDERS_POLL_S):
-            if (leader := self._leader) is not None:
-                with suppress(RaftpiError):
-                    self._holders = holders(self._client) if leader.lock_count else {}
 
     def write(self) -> None:
         """Write until the session is over, and delete the key."""
@@ -82,18 +70,8 @@ class ShowSession:
         self._updated_s = now_s
         if now_s < self._blind_until_s and len(online) < len(self.names):
             return []
-        return self._observer.take(online, self._leader, now_s) + self._moves()
-
-    def _moves(self) -> list[str]:
-        old, new = self._told_holders, self._holders
-        self._told_holders = new
-        return [f"{name} no longer runs on {old[name]}." for name in old if name not in new] + [
-            f"{name} has moved from {old[name]} to {board}."
-            if name in old
-            else f"{name} runs on {board}."
-            for name, board in new.items()
-            if board != old.get(name)
-        ]
+        lines = self._observer.take(online, self._leader, now_s)
+        return lines + self.services.update(self.monitor.boards())
 
     def is_over(self) -> bool:
         """Return whether the interface must end."""
@@ -107,5 +85,4 @@ class ShowSession:
             return f"{who} · {writer.lost_count} confirmed writes are missing"
         if (paused_s := _now_s() - writer.confirmed_s) >= PAUSED_S:
             return f"{who} · no write confirmed for {paused_s:.0f} s"
-        places = "".join(f" · {name} on {board}" for name, board in self._holders.items())
-        return f"{who} · {writer.read_count} writes read back{places}"
+        return f"{who} · {writer.read_count} writes read back"

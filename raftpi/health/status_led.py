@@ -139,7 +139,7 @@ def led_state(
         return ELECTION
     if status.role == "leader" and status.lease_us > age_us:
         return MEMBER_SILENT if status.silent else LEADER
-    if _is_cut_off(status, age_us):
+    if is_cut_off(status, age_us):
         return CUT_OFF
     if status.role == "learner" and _has_leader(status):
         return LEARNER
@@ -148,7 +148,8 @@ def led_state(
     return ELECTION
 
 
-def _is_cut_off(status: NodeStatus | LedStatus, age_us: int) -> bool:
+def is_cut_off(status: NodeStatus | LedStatus, age_us: int) -> bool:
+    """Return whether a node has reached no majority for longer than elections take."""
     limit_us = CUT_OFF_TIMEOUT_COUNT * status.election_max_us
     return limit_us > 0 and status.quorum_silence_us + age_us > limit_us
 

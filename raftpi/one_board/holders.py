@@ -1,20 +1,59 @@
-"""Where the entries run, for people."""
+"""Read from the cluster who holds the lock of each entry, and which entries the owner has stopped.
 
-from typing import TYPE_CHECKING
+`read_holders` is a call as `client/core/caller.py` describes them.
+"""
 
+from contextlib import suppress
+from typing import NamedTuple
+
+from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.key_value_calls import list_all
+from raftpi.client.core.watch_calls import read_locks
+from raftpi.client.lease_reads import describe_lease
+from raftpi.coordination import LeaseState
+from raftpi.errors import Refused
 from raftpi.one_board import PREFIX
+from raftpi.one_board.wishes import stopped_names
 
-if TYPE_CHECKING:
-    from raftpi.client import Client
+# How often a screen reads them, and how long it waits for the answer.
+PERIOD_S = 1.0
+TIMEOUT_US = 3_000_000
 
 
-def holders(client: "Client") -> dict[str, str]:
-    """Return the board of each entry that has one. Raises what `Client.locks` does."""
-    return {
-        printable(lock.name[len(PREFIX) :]): printable(lock.value)
-        for lock in client.locks(PREFIX)
-        if lock.token
-    }
+class Holding(NamedTuple):
+    """A lock that is held. `lease` is None if the leader has not told it."""
+
+    board: str
+    token: int
+    lease: LeaseState | None
+
+
+class Holders(NamedTuple):
+    """One answer of the cluster, which came at `read_us` on the client's clock."""
+
+    holdings: dict[str, Holding]
+    stopped: frozenset[str]
+    read_us: int
+
+
+def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
+    """Return the holders by the names of their entries. Raises Refused, Timeout and Unavailable.
+
+    Each of its requests may take `timeout_us`.
+    """
+    keys = yield from list_all(caller, PREFIX, timeout_us)
+    locks = yield from read_locks(caller, PREFIX.encode(), timeout_us)
+    holdings = {}
+    for lock in locks:
+        if not lock.token:
+            continue
+        lease = None
+        with suppress(Refused):  # only a key that may read everything may read a lease
+            lease = yield from describe_lease(caller, lock.lease, None, timeout_us)
+        name = printable(lock.name[len(PREFIX) :])
+        holdings[name] = Holding(printable(lock.value), lock.token, lease)
+    stopped = frozenset(printable(name.encode()) for name in stopped_names(keys))
+    return Holders(holdings, stopped, caller.now_us())
 
 
 def printable(data: bytes) -> str:

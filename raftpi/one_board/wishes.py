@@ -95,11 +95,11 @@ def is_stopped(client: "Client", name: str) -> bool:
     return wish is not None and wishes_in([wish], name).is_stopped
 
 
-def stopped_names(client: "Client") -> list[str]:
-    """Return the entries that the owner has stopped. Raises the client's errors."""
+def stopped_names(keys: "Iterable[Entry]") -> list[str]:
+    """Return the entries that the owner has stopped, given the keys below PREFIX."""
     suffix = f"/{WISH}".encode()
     names = []
-    for key in client.list(PREFIX):
+    for key in keys:
         if key.key.endswith(suffix):
             name = key.key[len(PREFIX) : -len(suffix)].decode(errors="replace")
             if wishes_in([key], name).is_stopped:

@@ -35,7 +35,10 @@ def add_status(commands: Commands) -> None:
 
 def add_show(commands: Commands) -> None:
     text = "write all the time, and show what happens when boards leave"
-    command(commands, "show", text, "raftpi show", "raftpi.cli.commands.show:show")
+    show = command(commands, "show", text, "raftpi show --web", "raftpi.cli.commands.show:show")
+    show.add_argument(
+        "--web", action="store_true", help="also serve the dashboard, only to you on this computer"
+    )
 
 
 def add_transfer(commands: Commands) -> None:

@@ -72,7 +72,8 @@ const timeOfDay = (atMs) => new Date(Date.now() - performance.now() + state.rece
 
 customElements.define('raft-events', class extends PageElement {
   view() {
+    const events = [...state.happenings, ...state.services.events].sort((a, b) => a.at_ms - b.at_ms);
     return html`<ol class="events" tabindex="0" aria-label="The last 50 events">${
-      state.happenings.slice(-50).toReversed().map((event) => html`<li><time>${timeOfDay(event.at_ms)}</time> ${event.text}</li>`)}</ol>`;
+      events.slice(-50).toReversed().map((event) => html`<li><time>${timeOfDay(event.at_ms)}</time> ${event.text}</li>`)}</ol>`;
   }
 });

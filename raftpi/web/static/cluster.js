@@ -1,6 +1,7 @@
 // The headline, the nodes with their LEDs and connections, and the leaders of the last two minutes.
 import { connectionView, ledMeaning, ledSymbol, ledView, nodePositions, percent, termDial } from './drawing.js';
 import { formatCount, help, html, PageElement, state } from './gateway.js';
+import { servicesView } from './services.js';
 
 // ---------------------------------------------------------------------------------------------
 // The headline
@@ -33,6 +34,7 @@ function summary({ cluster, isDisconnected, refusal }) {
   if (!cluster) return isDisconnected ? ['No answer', 'This gateway does not answer. Trying again.'] : ['…', ''];
   const { nodes, quorum, home } = cluster;
   const nameOf = (id) => nodes.find((node) => node.id === id)?.name;
+  if (isDisconnected && home === null) return ['raftpi show does not answer', 'The page shows the last known state. Each start of it prints a new link.'];
   if (isDisconnected) return [`${nameOf(home)} does not answer`, 'The page shows the last known state. Trying again.'];
   if (!quorum.has) return ['No quorum', `Writes fail until ${quorum.needed} nodes can reach each other.`];
   if (!cluster.leader) return ['Election', 'The nodes are electing a leader.'];
@@ -63,7 +65,7 @@ customElements.define('raft-headline', class extends PageElement {
     const { cluster, isDisconnected } = state;
     document.body.classList.toggle('disconnected', isDisconnected);
     return html`<div role="status"><h1>${title}</h1><p>${sentence}</p><p class="notice">${warning(state)}</p></div>
-      ${isDisconnected && cluster ? html`<nav aria-label="Dashboards of the other nodes">Go to ${cluster.nodes.map(({ id, name, url }) => (url && id !== cluster.home ? html`
+      ${isDisconnected && cluster?.home ? html`<nav aria-label="Dashboards of the other nodes">Go to ${cluster.nodes.map(({ id, name, url }) => (url && id !== cluster.home ? html`
         <a href=${url}>${name}</a> ` : ''))}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
       <button @click=${toggleColorScheme}>Light / dark</button></p>`;
@@ -93,7 +95,7 @@ const BLOCKED_OUT = 'says nothing to';
 /** Whether a drill has `node` drop messages from or to `other`. The node's own description names the others. */
 const dropsMessages = (node, words, other) => RegExp(`(${BLOCKED_BOTH_WAYS}|${words})[^;]* ${other.name}(,|;|$)`).test(node.mischief);
 
-/** Return one connection for each direction, with its `state` (open, silent, cut, offline) and the `message` to draw. */
+/** Return one connection for each direction, with its `state` (open, idle, silent, cut, offline) and the `message` to draw. */
 function connections(nodes, isNewLeader) {
   const found = [];
   for (const to of nodes) {
@@ -105,6 +107,8 @@ function connections(nodes, isNewLeader) {
       if (!from.online || !to.online) connectionState = 'offline';
       else if (dropsMessages(from, BLOCKED_OUT, to) || dropsMessages(to, BLOCKED_IN, from)) connectionState = 'cut';
       else if (message && connectionState === 'silent' && (received?.ms_ago ?? Infinity) > SILENCE_MS) connectionState = 'cut';
+      // Followers have nothing to say to each other, so their silence is no fault.
+      else if (!message && [from, to].every(({ lamp }) => lamp.color !== 'red')) connectionState = 'idle';
       found.push({ from, to, state: connectionState, message: { open: message, cut: 'cut' }[connectionState] });
     }
   }
@@ -124,13 +128,14 @@ function silence({ name }) {
 }
 
 const nodeView = (node, { x, y }, caughtUp) => html`
-  <article class="node" data-node=${node.id} aria-label=${node.name} .style="left:${percent(x)};top:${percent(y)}">
+  <article class="node" data-node=${node.id} aria-label=${node.name} .style="left:${percent(x)};top:${percent(y)};--y:${y}">
     ${ledView(node.lamp)}
     <h2>${node.name}</h2>
     <p><b>${ledSymbol(node.lamp)} ${ledMeaning(node.lamp)}</b></p>
     <p class="log">log <b>${formatCount(node.last_index)}</b>/${formatCount(node.highest_index)} <span>term ${node.term}</span></p>
     <progress .value=${caughtUp} aria-label="How far ${node.name} has caught up"></progress>
     <p class="notice">${node.needs_person || node.mischief || silence(node)}</p>
+    ${servicesView(node.name)}
   </article>`;
 
 /** Return for each node whether it is in contact with the leader. */
@@ -159,11 +164,12 @@ customElements.define('raft-nodes', class extends PageElement {
     const isNewLeader = state.nowMs() - state.terms.at(-1)?.at_ms < NEW_LEADER_MS;
     const drawn = connections(nodes, isNewLeader).map((one) => connectionView(one, positionOf));
     const caughtUp = this.caughtUp(nodes);
-    return html`<div class="nodes ${nodes.length > 3 ? 'many-nodes' : ''}" .style="--node-count:${nodes.length};min-height:${Math.max(17, 4.2 * nodes.length)}rem">
+    return html`<div class="nodes ${nodes.length > 3 ? 'many-nodes' : ''} ${state.services.count ? 'with-services' : ''}"
+      .style="--node-count:${nodes.length};--service-count:${state.services.count}">
       <svg class="links" aria-hidden="true">${drawn.map(([line]) => line)}</svg>${drawn.map(([, message]) => message)}
       ${termDial(term, `${quorum.has ? '' : 'no '}quorum ${quorum.alive}/${quorum.voters}`, inContact(state.cluster), positions.reduce((sum, { y }) => sum + y / nodes.length, 0))}
       ${nodes.map((node, i) => nodeView(node, positions[i], caughtUp[i]))}</div>
-      ${help('nodes', '● heartbeat, ○ reply, ? vote request, ✓ vote, ✕ cut connection. The animation is much slower than the real messages. The bar shows how far a node has caught up with the log.')}`;
+      ${help('nodes', '● heartbeat, ○ reply, ? vote request, ✓ vote, ✕ cut connection. Followers send each other nothing, so their lines are thin. The animation is much slower than the real messages. The bar shows how far a node has caught up with the log.')}`;
   }
 
   /** Start all animations at the same time, so that the LEDs blink together like the real ones. */

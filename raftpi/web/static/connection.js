@@ -5,7 +5,7 @@ const SILENCE_MS = 2500; // how long an answer that says why there are no events
 
 /** Send a request, and return the answer as `{status, json}`. Throws if there is no answer within `timeoutMs`. */
 export async function send(method, path, body, timeoutMs) {
-  const response = await fetch(path, {
+  const response = await fetch(resourceUrl(path), {
     method,
     headers: { 'Content-Type': 'application/json' },
     body: body && JSON.stringify(body),
@@ -19,8 +19,8 @@ export async function send(method, path, body, timeoutMs) {
  * `onError(reason)` is called whenever the connection breaks. The reason is '' if the gateway gave none.
  */
 export function subscribe(onEvent, onError) {
-  const source = new EventSource('/v1/events');
-  for (const type of ['past', 'cluster', 'drill', 'happening', 'term', 'sample', 'keys', 'locks']) {
+  const source = new EventSource(resourceUrl('/v1/events'));
+  for (const type of ['past', 'cluster', 'drill', 'happening', 'term', 'sample', 'keys', 'locks', 'services']) {
     source.addEventListener(type, (event) => onEvent(type, JSON.parse(event.data)));
   }
   source.onerror = async () => {
@@ -32,7 +32,7 @@ export function subscribe(onEvent, onError) {
 
 /** Find out why there are no events, for an EventSource does not show it. If the token is no longer valid, load the login page. */
 async function findRefusal() {
-  const response = await fetch('/v1/events', { signal: AbortSignal.timeout(SILENCE_MS) }).catch(() => null);
+  const response = await fetch(resourceUrl('/v1/events'), { signal: AbortSignal.timeout(SILENCE_MS) }).catch(() => null);
   if (response?.status === 401) location.reload();
   if (response?.status === 503) return (await response.json()).detail;
   response?.body.cancel();
@@ -40,4 +40,4 @@ async function findRefusal() {
 }
 
 /** Return the URL under which a link or an image gets what `path` names. '' while it is not available yet. */
-export const resourceUrl = (path) => path;
+export const resourceUrl = (path) => `.${path}`; // the page of `raftpi show` is below a secret path

@@ -13,6 +13,7 @@ const KEPT_COUNT = 120; // of each kind of event
 export const state = {
   cluster: null, happenings: [], terms: [], samples: [], drill: null, isDisconnected: false, receivedAt: 0,
   keys: null, locks: null, // tables: `{rows, more}`, with the rows by their id
+  services: { count: 0, cards: [], notes: [], events: [] }, // as in raftpi/web/live_services.py
   refusal: '', // why the gateway sends no events to this page, if it says so
   /** The current time on the gateway's clock, to which `at_ms` in the events refers. */
   nowMs() { return (this.cluster?.at_ms ?? 0) + (this.isDisconnected ? 0 : performance.now() - this.receivedAt); },
@@ -79,6 +80,7 @@ const eventHandlers = {
   sample: append('samples'),
   keys: update('keys'),
   locks: update('locks'),
+  services: (services) => Object.assign(state, { services }),
 };
 
 let unsubscribe;

@@ -36,11 +36,11 @@ def chromium_program() -> str:
 
 
 @contextmanager
-def headless_chromium() -> Iterator[Browser]:
+def headless_chromium(program: str | None = None) -> Iterator[Browser]:
     """Yield a browser. While it is open, this thread cannot run another asyncio loop."""
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(
-            executable_path=chromium_program(),
+            executable_path=program or chromium_program(),
             # Chromium does not start as root with its sandbox.
             chromium_sandbox=os.geteuid() != 0,
             args=FLAGS,

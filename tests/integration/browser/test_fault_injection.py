@@ -7,8 +7,11 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import expect
 
+from raftpi.client import Client
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.dashboard import RESULT_TIMEOUT_MS, Dashboard, drill_title
+from tests.support.sample_service import sample_service
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -111,7 +114,18 @@ def test_a_drill_can_be_started_and_ended_with_the_keyboard(open_dashboard: Open
     expect(dashboard.verdict).to_be_visible(timeout=RESULT_TIMEOUT_MS)
 
 
+@pytest.fixture
+def heater(cluster):
+    """Run a service on the leader, for the README's picture."""
+    with sample_service(cluster) as holder, Client(cluster.endpoints()) as client:
+        if cluster.wait_for_leader().id != holder().id:
+            client.transfer(holder().id)
+        wait_until(lambda: cluster.wait_for_leader().id == holder().id, "the holder leads", 20)
+        yield
+
+
 @pytest.mark.soak
+@pytest.mark.usefixtures("heater")
 def test_a_minority_rejects_writes_and_catches_up_later(
     open_dashboard: OpenDashboard, take_screenshot: TakeScreenshot
 ) -> None:
@@ -127,6 +141,7 @@ def test_a_minority_rejects_writes_and_catches_up_later(
     expect(dashboard.node(leader)).to_contain_text("cut off")
     dashboard.expect_log(leader, up_to_date=False)
     expect(dashboard.page.locator("raft-health")).to_contain_text(f"pi{leader} does not hear")
+    expect(dashboard.page.locator("raft-services")).to_contain_text(f"moved from pi{leader}")
     for scheme in ("light", "dark"):
         dashboard.page.emulate_media(color_scheme=scheme)
         take_screenshot(dashboard, scheme, once=SOME_READINGS)

@@ -17,6 +17,7 @@ from raftpi.demo.show import _writing
 from raftpi.demo.show_session import ShowSession
 from raftpi.local_cluster.cluster import LocalCluster
 from tests import ROOT
+from tests.support.sample_service import sample_service
 
 PICTURE = ROOT / "docs" / "images" / "show.svg"
 
@@ -39,6 +40,7 @@ def picture_of_failover(cluster, size):
     ending = threading.Event()
     with Client(cluster.endpoints(), timeout_s=TIMEOUT_S) as client:
         session = ShowSession(client, None, ending)
+        session.services.start()
         with closing(session.monitor), _writing(session, ending):
             # The fonts would be loaded from another site.
             return re.sub(r"@font-face \{.*?\}", "", asyncio.run(run(session)), flags=re.DOTALL)
@@ -49,7 +51,9 @@ def record(size):
         cluster = LocalCluster.create(Path(directory, "cluster"), nodes=3, timing="wifi")
         try:
             cluster.start()
-            return picture_of_failover(cluster, size)
+            with sample_service(cluster) as holder:
+                holder()
+                return picture_of_failover(cluster, size)
         finally:
             for node in cluster.nodes:
                 cluster.kill(node.id)

@@ -14,7 +14,7 @@ from tests import ROOT
         (["boards", "BOARDS=a", "b"], "Put quotes around the names"),
         (["boards", "BOARDS=a; b"], "installer a; b BOARDS=a; b "),
         (["show"], "Run `make boards` first"),
-        (["show", "RAFTPI_DIR=here"], "raftpi show\n"),
+        (["show", "RAFTPI_DIR=here"], "raftpi show --web\n"),
     ],
 )
 def test_mistakes_are_named_before_a_board_is_reached(words, text, tmp_path):

@@ -7,6 +7,9 @@ import pytest
 
 from raftpi.client import Offline
 from raftpi.health.replicas import Comparison, Replica
+from raftpi.one_board.holders import Holders, Holding
+from raftpi.status import ProblemStatus, ReportStatus
+from raftpi.system import clock
 from raftpi.transport.resolver import look_up, name_problem
 from tests.support.fake_client import FakeClient
 from tests.support.fake_feeds import make_status
@@ -202,6 +205,22 @@ def test_compare_names_the_board_and_the_key(client, run, monkeypatch) -> None:
     monkeypatch.setattr("raftpi.client.tools.comparison.compare_replicas", lambda _: found)
     code, out, _ = run("status", "--compare")
     assert (code, "the data of pi2 differs" in out, "'boiler'" in out) == (1, True, True)
+
+
+def test_a_service_that_has_a_holder_again_is_named_once(client, run, monkeypatch) -> None:
+    old = ProblemStatus(id="no_holder:heater", reason="heater runs on no board", remedy="look")
+    report = ReportStatus(service_names=("heater",))
+    client.surveyed = [replace(LEADER, problems=(old,), report=report), FOLLOWER]
+    holdings = {}
+    answer = Holders(holdings, frozenset(), clock.now_us())
+    monkeypatch.setattr("raftpi.cli.commands.status.make_call", lambda *_: answer)
+
+    def lines():
+        return [line for line in run("status")[2].splitlines() if "heater" in line]
+
+    assert lines() == ["raftpi: heater runs on no board: look"]
+    holdings["heater"] = Holding(LEADER.name, 5, None)
+    assert lines() == [f"raftpi: heater runs on {LEADER.name}"]
 
 
 def test_two_voters_get_a_further_line_and_the_same_exit_code(client, run) -> None:

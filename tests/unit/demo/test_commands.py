@@ -6,6 +6,7 @@ from raftpi.client.tools.text_commands import ListKeys
 from raftpi.command import CompareAndSwap, Delete, Get, Put
 from raftpi.demo.text import USAGE, Action, Command, Control, parse_line
 from raftpi.errors import UsageError
+from tests.support.fake_feeds import NAMES
 
 
 @pytest.mark.parametrize(
@@ -30,6 +31,8 @@ from raftpi.errors import UsageError
         ("LIST", ListKeys(prefix=b"")),
         ("LIST temp", ListKeys(prefix=b"temp")),
         ("kill 1", Control(action=Action.KILL, node=1)),
+        ("kill pi3", Control(action=Action.KILL, node=3)),
+        ("Partition PI2", Control(action=Action.PARTITION, node=2)),
         ("RESTART 2", Control(action=Action.RESTART, node=2)),
         ("restart all", Control(action=Action.RESTART)),
         ("partition 3", Control(action=Action.PARTITION, node=3)),
@@ -51,7 +54,7 @@ from raftpi.errors import UsageError
     ],
 )
 def test_valid_lines(line: str, command: Command | None) -> None:
-    assert parse_line(line) == command
+    assert parse_line(line, NAMES) == command
 
 
 @pytest.mark.parametrize(
@@ -70,6 +73,7 @@ def test_valid_lines(line: str, command: Command | None) -> None:
         "LIST a b",
         "kill",
         "kill x",
+        "kill pi4",
         "kill 0",
         "kill all",
         "kill -1",
@@ -82,10 +86,10 @@ def test_valid_lines(line: str, command: Command | None) -> None:
 )
 def test_an_invalid_line_gets_the_usage_of_its_command(line: str) -> None:
     with pytest.raises(UsageError) as caught:
-        parse_line(line)
+        parse_line(line, NAMES)
     assert USAGE[line.split()[0].upper()] in str(caught.value)
 
 
 def test_an_unknown_command_gets_the_list_of_commands() -> None:
     with pytest.raises(UsageError, match=r"unknown command 'FROB'.*SET.*ROGUE"):
-        parse_line("FROB 1")
+        parse_line("FROB 1", NAMES)

@@ -68,6 +68,24 @@ def piped(home: Path, text: str, *options: str) -> str:
     return done.stdout
 
 
+def test_the_sample_service_leaves_a_node_that_is_cut_off_or_killed(home: Path) -> None:
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 1, "text": True}
+    with subprocess.Popen(DEMO, env=environment(home), **pipes) as demo:
+
+        def wait_for(pattern):
+            return next(filter(None, (re.search(pattern, line) for line in demo.stdout)))
+
+        try:
+            first = wait_for(r"heater runs on (pi\d)")[1]
+            print("partition", first, file=demo.stdin)
+            wait_for(f"heater is held by {first}, which is cut off")
+            second = wait_for(rf"heater has moved from {first} to (pi\d)\. That took about")[1]
+            print(f"heal\nkill {second}", file=demo.stdin)
+            wait_for(rf"heater has moved from {second} to pi\d\. That took about")
+        finally:
+            demo.communicate()
+
+
 def test_commands_through_a_pipe(home: Path) -> None:
     output = piped(
         home,

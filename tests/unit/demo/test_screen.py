@@ -16,6 +16,7 @@ from raftpi.demo.screen import AutoHeightText, DemoScreen, NodePanel, Prompt
 from raftpi.demo.text import USAGE
 from raftpi.errors import Unavailable
 from raftpi.local_cluster.processes import DaemonDied
+from raftpi.one_board.holders import Holders, Holding
 from tests.support.fake_feeds import FakeSession, make_status
 from tests.support.soak import soak_except
 
@@ -90,6 +91,19 @@ def test_three_panels_are_side_by_side_on_80_columns() -> None:
         assert len(text.splitlines()) == 24
 
     run_screen(act, FakeSession())
+
+
+@pytest.mark.parametrize("size", [(80, 24), (60, 16)])
+def test_the_panels_have_the_names_of_boards_and_services(size):
+    async def act(pilot, demo):
+        holdings = {"[red]heater": Holding("pi2", 5, None)}
+        demo.services.answer(Holders(holdings, frozenset(["backup"]), now_us()))
+        await until(pilot, "Stopped by the owner: backup.")
+        panels = (await until(pilot, "runs here:")).split("\n", 1)[1].partition("Stopped")[0]
+        for wanted in ("pi1", "pi2", "pi3", "[red]heater"):
+            assert wanted in panels
+
+    run_screen(act, FakeSession(), size)
 
 
 @pytest.mark.parametrize("size", [(40, 24), (45, 30), (40, 14), (120, 40), (60, 20)])
@@ -372,7 +386,7 @@ def test_the_layout_follows_the_size_of_the_terminal() -> None:
         await until(pilot, "event number 59")
         await pilot.resize_terminal(45, 30)
         text = await until(pilot, "event number 59")
-        assert "2  ●  follower t4 10/10 c10" in text
+        assert "2  ●  pi2 follower t4 10/10 c10" in text
         assert "q quit" in text
         await pilot.resize_terminal(120, 40)
         text = await until(pilot, "event number 59")

@@ -48,7 +48,7 @@ def store(monkeypatch: pytest.MonkeyPatch) -> DemoStoreClient:
 
 
 def client_of(store: DemoStoreClient) -> FakeClient:
-    client: Any = store._client
+    client: Any = store.client
     assert isinstance(client, FakeClient)
     return client
 

@@ -6,6 +6,10 @@ from typing import Any
 
 from starlette.types import Message
 
+from raftpi.health.cluster_health import ClusterHealth
+from raftpi.health.problem import Problem
+from raftpi.health.problem_kinds import Kind
+from raftpi.one_board.holders import Holders, Holding
 from raftpi.status import CommitStatus
 from raftpi.web.gateway import MAX_PENDING_EVENTS, EventStream, EventSubscribers
 from tests.support.fake_cluster import FakeCluster, drill_state
@@ -197,6 +201,29 @@ async def run_pending_tasks() -> None:
     """Run the event loop until nothing can go on."""
     for _ in range(20):
         await asyncio.sleep(0)
+
+
+def test_the_services_are_followed_only_while_somebody_looks(cluster: FakeCluster) -> None:
+    async def scenario() -> None:
+        cluster.client.holders = Holders({"heater": Holding("pi2", 5, None)}, frozenset(), 0)
+        old = Problem(Kind.NO_HOLDER.id("heater"), "heater runs on no board", "look")
+        browser = Browser(cluster.subscribers())
+        await run_pending_tasks()
+        cluster.feed.health.latest = ClusterHealth((old,))
+        cluster.publish_healthy()
+        await run_pending_tasks()
+        events = dict(browser.take())
+        assert events["services"]["cards"] == [
+            {"board": "pi2", "state": "running", "caption": "runs here", "names": ["heater"]}
+        ]
+        assert events["cluster"]["health"]["problems"] == []
+        browser.disconnect()
+        await run_pending_tasks()
+        cluster.publish_healthy()
+        assert cluster.feed.services.locations == []
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+
+    asyncio.run(scenario())
 
 
 def test_a_stream_begins_with_the_recent_events(

@@ -9,6 +9,7 @@ import pytest
 from raftpi.command import Put
 from raftpi.coordination import Lock, Transaction
 from raftpi.errors import RaftpiError, Refused, Timeout
+from raftpi.one_board.holders import Holders
 from raftpi.web import live_data, token_guard
 from tests.support.fake_cluster import drill_state
 from tests.unit.web.guarded import USERS, GuardedGateway
@@ -266,6 +267,21 @@ def test_a_lease_that_cannot_be_described_is_not_used(
 def without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("PAUSE_S", "ROW_PAUSE_S", "LOCKS_S"):
         monkeypatch.setattr(live_data, name, 0)
+
+
+def test_the_services_are_only_for_tokens_that_may_read_them(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        gateway = filled(tmp_path)
+        gateway.client.holders = Holders({}, frozenset(["boiler"]), 0)
+        early = {user: await gateway.ask(user, "GET /v1/events") for user in USERS}
+        await settle()
+        gateway.cluster.publish_healthy()
+        late = {user: await gateway.ask(user, "GET /v1/events") for user in USERS}
+        await settle()
+        for streams in (early, late):
+            assert {user for user in USERS if b"boiler" in streams[user].body} == READ_ALL
+
+    asyncio.run(scenario())
 
 
 @pytest.mark.usefixtures("without_pauses")

@@ -1,0 +1,144 @@
+"""Follow the services over time, for a screen: their locations, and their moves as events.
+
+This module has no clock and no I/O. Times are microseconds of the client's clock.
+"""
+
+from typing import NamedTuple
+
+from raftpi.one_board.holders import Holders, Holding
+from raftpi.one_board.location_texts import NO_MAJORITY, sentence
+from raftpi.one_board.locations import Boards, Evidence, Location, State, is_late, locate
+
+# The time of a lock also grows by a renewal that was already under way, or by a new leader.
+RENEWAL_COUNT = 2
+
+
+class Event(NamedTuple):
+    """A sentence on a change. `is_move`: a service has come to another board."""
+
+    text: str
+    is_move: bool = False
+
+
+class _LastRun(NamedTuple):
+    """Where a service was last seen, and until when it is known to have run there."""
+
+    board: str
+    until_us: int | None
+
+
+class _Renewals:
+    """Counts the renewals of one grant of a lock, while it is not sure that its service runs."""
+
+    def __init__(self, token: int) -> None:
+        self.token = token
+        self._count = 0
+        self._is_doubted = False
+        self._left_ms: int | None = None
+        self._term = 0
+
+    def update(self, holding: Holding, boards: Boards) -> Evidence | None:
+        """Take the last answer for this grant, and return what is known."""
+        if holding.lease is None:
+            return None
+        if self._left_ms is not None and holding.lease.left_ms > self._left_ms:
+            self._count += 1
+        self._left_ms = holding.lease.left_ms
+        if boards.term != self._term:
+            self._term = boards.term
+            self._count = 0
+        if boards.lack_majority or is_late(holding):
+            self._is_doubted = True
+            self._count = 0
+        if self._count >= RENEWAL_COUNT:
+            self._is_doubted = False
+        if self._is_doubted:
+            return Evidence.DOUBTED
+        if boards.is_in_contact(holding.board):
+            self._count = 0
+        return Evidence.RENEWED if self._count >= RENEWAL_COUNT else None
+
+
+class LocationTracker:
+    """`locations` is the result of the last `update`."""
+
+    def __init__(self) -> None:
+        self.locations: list[Location] = []
+        self._holders: Holders | None = None
+        self._renewals: dict[str, _Renewals] = {}
+        self._last_runs: dict[str, _LastRun] = {}
+
+    def update(self, holders: Holders | None, boards: Boards, now_us: int) -> list[Event]:
+        """Take the last answer of the cluster and the current statuses. Return what is new."""
+        self._holders = holders
+        evidence = self._follow_renewals(holders.holdings if holders else {}, boards)
+        before = {location.name: location for location in self.locations}
+        self.locations = locate(holders, boards, now_us, evidence)
+        events = []
+        for location in self.locations:
+            old = before.pop(location.name, None)
+            if old is None or (old.state, old.board) != (location.state, location.board):
+                events += self._events(old, location, boards, now_us)
+            self._note_run(location, boards, now_us)
+        for old in before.values():
+            self._last_runs.pop(old.name, None)
+            if old.board is not None:
+                events.append(Event(f"{old.name} no longer runs on {old.board}."))
+        return list(dict.fromkeys(events))
+
+    def _follow_renewals(self, holdings: dict[str, Holding], boards: Boards) -> dict[str, Evidence]:
+        before = self._renewals
+        self._renewals = {}
+        evidence = {}
+        for name, holding in holdings.items():
+            renewals = before.get(name)
+            if renewals is None or renewals.token != holding.token:
+                renewals = _Renewals(holding.token)
+            self._renewals[name] = renewals
+            if found := renewals.update(holding, boards):
+                evidence[name] = found
+        return evidence
+
+    def _events(
+        self, old: Location | None, new: Location, boards: Boards, now_us: int
+    ) -> list[Event]:
+        if new.state in (State.UNKNOWN, State.UNCONFIRMED):
+            return []
+        if new.state is State.NO_MAJORITY:
+            return [Event(NO_MAJORITY)]
+        if new.state is State.NO_HOLDER and old is not None and old.board is not None:
+            return [Event(f"{new.name} no longer runs on {old.board}.")]
+        last = self._last_runs.get(new.name)
+        has_moved = last is not None and last.board != new.board
+        if last and has_moved and new.state is State.RUNNING and new.name not in boards.job_names:
+            text = f"{new.name} has moved from {last.board} to {new.board}."
+            if last.until_us is not None:
+                text += f" That took about {max(1, round((now_us - last.until_us) / 1e6))} s."
+            return [Event(text, is_move=True)]
+        # The remaining time would be wrong a second later.
+        return [Event(f"{sentence(new._replace(left_s=None))}.")]
+
+    def _note_run(self, location: Location, boards: Boards, now_us: int) -> None:
+        name = location.name
+        if location.state in (State.STOPPING, State.STOPPED):
+            self._last_runs.pop(name, None)  # a later start is no move
+            return
+        if location.board is None or self._holders is None:
+            return
+        last = self._last_runs.setdefault(name, _LastRun(location.board, None))
+        renewed_us = _renewed_us(self._holders.holdings[name], self._holders.read_us)
+        if location.state is State.RUNNING:
+            last = _LastRun(location.board, now_us - boards.answering.get(location.board, 0))
+        elif location.state is State.RENEWED:
+            last = _LastRun(location.board, renewed_us)
+        elif location.state is State.NOT_RENEWED and last.until_us and renewed_us:
+            last = last._replace(until_us=min(last.until_us, renewed_us))
+        elif location.state is State.UNKNOWN:
+            last = last._replace(until_us=None)  # it may go on running, unseen
+        self._last_runs[name] = last
+
+
+def _renewed_us(holding: Holding, read_us: int) -> int | None:
+    if holding.lease is None:
+        return None
+    return read_us - (holding.lease.ttl_ms - holding.lease.left_ms) * 1000

@@ -1,0 +1,75 @@
+"""Access control for a gateway on a laptop: only its user, and only with a secret link.
+
+The secret is the first part of every path. A cookie would not do: browsers send it to all ports of
+127.0.0.1, and so to the servers of other users.
+"""
+
+import hmac
+import os
+import secrets
+from contextlib import suppress
+from pathlib import Path
+
+from starlette.responses import PlainTextResponse, RedirectResponse, Response
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+# With so many, the link fits into a terminal of 60 columns.
+SECRET_BYTES = 10
+# In the format of proc_net(5). A browser may reach 127.0.0.1 with a socket of either family.
+SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+_UID_COLUMN = 7
+_ROOT = 0
+
+
+class PrivateLink:
+    """ASGI middleware that passes on the requests below `path`, without that part."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        self._app = app
+        # Hexadecimal, because terminals do not count a last "-" or "_" as part of a link.
+        self._prefix = f"/{secrets.token_hex(SECRET_BYTES)}"
+        self.path = f"{self._prefix}/"
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request, or pass it on."""
+        if scope["type"] == "lifespan":
+            await self._app(scope, receive, send)
+            return
+        if answer := self._own_answer(scope):
+            await answer(scope, receive, send)
+            return
+        length = len(self._prefix)
+        rest = {"path": scope["path"][length:], "raw_path": scope["raw_path"][length:]}
+        await self._app({**scope, **rest}, receive, send)
+
+    def _own_answer(self, scope: Scope) -> Response | None:
+        path: bytes = scope["raw_path"]
+        if hmac.compare_digest(path, self._prefix.encode()):
+            return RedirectResponse(self.path)
+        if not hmac.compare_digest(path[: len(self.path)], self.path.encode()):
+            return PlainTextResponse("Open the whole link that `make show` prints.\n", 404)
+        # Every user can read the link in the arguments of a browser that was started with it.
+        if not _socket_owners(scope["client"][1], scope["server"][1]) <= _own_users():
+            return PlainTextResponse("Only the user who runs `make show` may open this.\n", 403)
+        return None
+
+
+def _own_users() -> set[int]:
+    # Root can read the key anyway. It also owns the connections that WSL passes on from Windows.
+    users = {os.getuid(), _ROOT}
+    if os.getuid() == _ROOT and os.environ.get("SUDO_UID", "").isdecimal():
+        users.add(int(os.environ["SUDO_UID"]))
+    return users
+
+
+def _socket_owners(client_port: int, server_port: int) -> set[int]:
+    """Return the users with a connection between these ports. Only Linux tells them."""
+    owners = set()
+    for table in SOCKET_TABLES:
+        with suppress(OSError):
+            for line in table.read_text(encoding="ascii").splitlines()[1:]:
+                columns = line.split()
+                ports = [int(address.rpartition(":")[2], 16) for address in columns[1:3]]
+                if ports == [client_port, server_port]:
+                    owners.add(int(columns[_UID_COLUMN]))
+    return owners

@@ -1,0 +1,77 @@
+"""The gateway of `raftpi show --web` serves only its own user, and only below its secret path."""
+
+import asyncio
+import os
+import socket
+import sys
+from contextlib import ExitStack
+from types import SimpleNamespace
+
+import pytest
+
+from raftpi.cli.commands import show
+from raftpi.errors import StorageFailure
+from raftpi.web import laptop, private_link
+from raftpi.web.private_link import PrivateLink
+
+
+@pytest.fixture
+def ask():
+    """Yield a function that returns the status, and the path that has reached the application."""
+    passed = []
+
+    async def app(scope, receive, send):
+        passed.append((scope["path"], scope["raw_path"]))
+        await send({"type": "http.response.start", "status": 200})
+
+    def ask(path):
+        path = path.format(secret=link.path.strip("/"))
+        ends = {"client": client.getsockname(), "server": server.getsockname()}
+        scope = {"type": "http", "path": path, "raw_path": path.encode(), **ends}
+        sent = []
+
+        async def send(message):
+            sent.append(message)
+
+        asyncio.run(link(scope, None, send))
+        return sent[0]["status"], passed
+
+    link = PrivateLink(app)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as client,
+    ):
+        yield ask
+
+
+def test_the_secret_is_taken_from_the_path(ask):
+    assert ask("/{secret}/v1/kv/a") == (200, [("/v1/kv/a", b"/v1/kv/a")])
+
+
+@pytest.mark.parametrize("path", ["/", "/v1/kv/a", "/{secret}x/", "/x/{secret}/", "/é"])
+def test_nothing_is_served_without_it(ask, path):
+    assert ask(path) == (404, [])
+
+
+def test_the_last_slash_may_be_missing(ask):
+    assert ask("/{secret}") == (307, [])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells the owner of a socket")
+def test_another_user_is_refused_also_with_the_secret(ask, monkeypatch):
+    monkeypatch.setattr(private_link, "_own_users", lambda: {os.getuid() + 1})
+    assert ask("/{secret}/") == (403, [])
+
+
+def test_each_start_has_another_secret():
+    assert PrivateLink(None).path != PrivateLink(None).path
+
+
+def test_a_dashboard_that_cannot_start_says_why(monkeypatch):
+    def refuse(_listen):
+        raise StorageFailure("cannot listen")
+
+    monkeypatch.setattr(laptop, "open_listener", refuse)
+    client = SimpleNamespace(members=list, key=None)
+    line = show._start_dashboard(client, ["tcp://127.0.0.1:1"], ExitStack())
+    assert line == "No dashboard: cannot listen"
