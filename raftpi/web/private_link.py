@@ -9,6 +9,7 @@ import os
 import secrets
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from starlette.responses import PlainTextResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
@@ -17,7 +18,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 SECRET_BYTES = 10
 # In the format of proc_net(5). A browser may reach 127.0.0.1 with a socket of either family.
 SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
-_UID_COLUMN = 7
+_ESTABLISHED = "01"
 _ROOT = 0
 
 
@@ -49,7 +50,7 @@ class PrivateLink:
         if not hmac.compare_digest(path[: len(self.path)], self.path.encode()):
             return PlainTextResponse("Open the whole link that `make show` prints.\n", 404)
         # Every user can read the link in the arguments of a browser that was started with it.
-        if not _socket_owners(scope["client"][1], scope["server"][1]) <= _own_users():
+        if not _is_own_connection(scope["client"][1], scope["server"][1]):
             return PlainTextResponse("Only the user who runs `make show` may open this.\n", 403)
         return None
 
@@ -62,14 +63,37 @@ def _own_users() -> set[int]:
     return users
 
 
-def _socket_owners(client_port: int, server_port: int) -> set[int]:
-    """Return the users with a connection between these ports. Only Linux tells them."""
-    owners = set()
+class _Socket(NamedTuple):
+    local_port: int
+    remote_port: int
+    is_established: bool
+    is_own: bool
+
+
+def _is_own_connection(client_port: int, server_port: int) -> bool:
+    """Return False if the client is another user, or has gone. Only Linux tells that."""
+    sockets = _sockets()
+    if not sockets:
+        return True
+    clients = [found for found in sockets if found[:2] == (client_port, server_port)]
+    if clients:
+        # A socket that was closed counts as root's.
+        return all(client.is_established and client.is_own for client in clients)
+    # The client has reset the connection, or is a browser of Windows, outside the kernel of WSL.
+    return _Socket(server_port, client_port, is_established=True, is_own=True) in _sockets()
+
+
+def _sockets() -> list[_Socket]:
+    own_users = _own_users()
+    sockets = []
     for table in SOCKET_TABLES:
         with suppress(OSError):
             for line in table.read_text(encoding="ascii").splitlines()[1:]:
-                columns = line.split()
-                ports = [int(address.rpartition(":")[2], 16) for address in columns[1:3]]
-                if ports == [client_port, server_port]:
-                    owners.add(int(columns[_UID_COLUMN]))
-    return owners
+                _, local, remote, state, _, _, _, uid, *_ = line.split()
+                is_own = int(uid) in own_users
+                sockets.append(_Socket(_port(local), _port(remote), state == _ESTABLISHED, is_own))
+    return sockets
+
+
+def _port(address: str) -> int:
+    return int(address.rpartition(":")[2], 16)

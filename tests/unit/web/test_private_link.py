@@ -3,6 +3,7 @@
 import asyncio
 import os
 import socket
+import struct
 import sys
 from contextlib import ExitStack
 from types import SimpleNamespace
@@ -24,11 +25,12 @@ def ask():
         passed.append((scope["path"], scope["raw_path"]))
         await send({"type": "http.response.start", "status": 200})
 
-    def ask(path):
+    def ask(path, before=lambda client: None):
         path = path.format(secret=link.path.strip("/"))
         ends = {"client": client.getsockname(), "server": server.getsockname()}
         scope = {"type": "http", "path": path, "raw_path": path.encode(), **ends}
         sent = []
+        before(client)
 
         async def send(message):
             sent.append(message)
@@ -61,6 +63,16 @@ def test_the_last_slash_may_be_missing(ask):
 def test_another_user_is_refused_also_with_the_secret(ask, monkeypatch):
     monkeypatch.setattr(private_link, "_own_users", lambda: {os.getuid() + 1})
     assert ask("/{secret}/") == (403, [])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells the owner of a socket")
+@pytest.mark.parametrize("resets", [False, True])
+def test_a_client_that_has_gone_has_no_owner_and_is_refused(ask, resets):
+    def leave(client):
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
+        client.close()
+
+    assert ask("/{secret}/", leave) == (403, [])
 
 
 def test_each_start_has_another_secret():
