@@ -15,10 +15,7 @@ from raftpi.health.problem_kinds import Kind
 # Anybody may ask, so all requests within this time share one survey.
 VALID_US = 1_000_000
 SURVEY_S = 3.0
-# The timeout of a scrape is at most its interval. So scrapes that follow each other this closely
-# wait only briefly for a survey, which is slow while a board is off.
 RECENT_US = 5_000_000
-SCRAPE_WAIT_S = 0.2
 
 
 class HealthCheck:
@@ -44,18 +41,15 @@ class HealthCheck:
                 self._checked_us = self._clock_us()
             return self.latest
 
-    async def recent(self, client: AsyncClient) -> ClusterHealth:
-        """Return the current result. If that is slow, one of the last seconds is enough.
+    async def recent(self, client: AsyncClient, wait_s: float) -> ClusterHealth | None:
+        """Return the current result if it comes within `wait_s`, else a recent one, or None.
 
-        The survey then goes on, so that the next call has its result.
+        A slow survey goes on, so that the next call has its result.
         """
         if self._survey is None or self._survey.done():
             self._survey = asyncio.create_task(self.current(client))
-        await asyncio.wait([self._survey], timeout=SCRAPE_WAIT_S)
-        if self.latest is not None and self._clock_us() - self._checked_us < RECENT_US:
-            return self.latest
-        # Other scrapes may wait for the same survey, so one that is given up must not cancel it.
-        return await asyncio.shield(self._survey)
+        await asyncio.wait([self._survey], timeout=wait_s)
+        return self.latest if self._clock_us() - self._checked_us < RECENT_US else None
 
     def close(self) -> None:
         """End the survey that `recent` has left running."""

@@ -12,6 +12,12 @@ from starlette.routing import Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from raftpi.web.endpoint import ANY, ApiOperation, Problem, gateway_of
+from raftpi.web.health_check import SURVEY_S
+
+# Prometheus says in this header how long it waits. A Zero may need ANSWER_S for the rest.
+TIMEOUT_HEADER = "X-Prometheus-Scrape-Timeout-Seconds"
+ANSWER_S = 3.0
+SHORTEST_WAIT_S = 0.2
 
 
 class RequestCounter:
@@ -56,10 +62,21 @@ async def metrics(request: Request) -> Response:
         raise Problem(501, "metrics need the Python package prometheus-client") from error
 
     feed, state = gateway_of(request).feed, request.app.state
-    health = await feed.health.recent(gateway_of(request).client)
+    health = await feed.health.recent(gateway_of(request).client, _survey_wait_s(request))
     await feed.refresh(feed.own_status)
+    if health is None:
+        health = feed.health_by_statuses()
     text = metrics_text(feed.own_status(), health, state.request_counts, state.subscribers.count)
     return Response(text, headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+
+def _survey_wait_s(request: Request) -> float:
+    """Return how long to wait for a survey, which takes seconds while a board is off."""
+    try:
+        timeout_s = float(request.headers.get(TIMEOUT_HEADER, "0"))
+    except ValueError:
+        return SHORTEST_WAIT_S
+    return min(SURVEY_S, max(SHORTEST_WAIT_S, timeout_s - ANSWER_S))
 
 
 ENDPOINTS = (
