@@ -154,7 +154,8 @@ class DemoMonitor:
 
     def boards(self) -> Boards:
         """Return what the statuses say on the boards of services."""
-        return Boards(NodeView(*latest) for latest in self.statuses().values())
+        names = [node.name for node in self._nodes.values()]
+        return Boards(names, [NodeView(*latest) for latest in self.statuses().values()])
 
     def leader(self) -> NodeStatus | None:
         """Return the status of the current leader, or None."""

@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 from raftpi.one_board.locations import Location, State
 
-NO_MAJORITY = "Without a majority, services stop."
 _SENTENCES = {
     State.RUNNING: "{name} runs on {board}",
     State.SILENT: "{name} is held by {board}, which does not answer",
@@ -18,6 +17,7 @@ _SENTENCES = {
     State.STOPPED: "{name} is stopped by the owner",
     State.NO_HOLDER: "{name} runs on no board",
     State.NO_MAJORITY: "{name} stops without a majority",
+    State.NO_MAJORITY_SEEN: "{name} stops, unless the boards that do not answer have a majority",
     State.UNKNOWN: "it is not known where {name} runs",
 }
 # A panel in a terminal of 80 columns has room for 22 characters.
@@ -30,13 +30,15 @@ _CAPTIONS = {
     State.UNCONFIRMED: "held, unconfirmed",
     State.STOPPING: "told to stop",
     State.NO_MAJORITY: "stops, no majority",
+    State.NO_MAJORITY_SEEN: "last seen here",
     State.UNKNOWN: "last seen here",
 }
 _EXPLANATIONS = {
     State.SILENT: "Services leave {board} when their locks end, unless only its daemon is stopped.",
     State.CUT_OFF: "Services leave {board} when their locks end.",
     State.RENEWED: "Only the daemon of {board} is away. Its services renew their locks, and stay.",
-    State.NO_MAJORITY: NO_MAJORITY,
+    State.NO_MAJORITY: "Without a majority, services stop.",
+    State.NO_MAJORITY_SEEN: "Services stop, unless the boards that do not answer have a majority.",
 }
 # For services without a board.
 _LISTS = {State.STOPPED: "Stopped by the owner", State.NO_HOLDER: "On no board"}

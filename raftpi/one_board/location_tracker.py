@@ -6,7 +6,7 @@ This module has no clock and no I/O. Times are microseconds of the client's cloc
 from typing import NamedTuple
 
 from raftpi.one_board.holders import Holders, Holding
-from raftpi.one_board.location_texts import NO_MAJORITY, sentence
+from raftpi.one_board.location_texts import explanations, sentence
 from raftpi.one_board.locations import Boards, Evidence, Location, State, is_late, locate
 
 # The time of a lock also grows by a renewal that was already under way, or by a new leader.
@@ -104,8 +104,8 @@ class LocationTracker:
     ) -> list[Event]:
         if new.state in (State.UNKNOWN, State.UNCONFIRMED):
             return []
-        if new.state is State.NO_MAJORITY:
-            return [Event(NO_MAJORITY)]
+        if new.state in (State.NO_MAJORITY, State.NO_MAJORITY_SEEN):
+            return [Event(text) for text in explanations([new])]
         if new.state is State.NO_HOLDER and old is not None and old.board is not None:
             return [Event(f"{new.name} no longer runs on {old.board}.")]
         last = self._last_runs.get(new.name)
@@ -133,7 +133,7 @@ class LocationTracker:
             last = _LastRun(location.board, renewed_us)
         elif location.state is State.NOT_RENEWED and last.until_us and renewed_us:
             last = last._replace(until_us=min(last.until_us, renewed_us))
-        elif location.state is State.UNKNOWN:
+        elif location.state in (State.UNKNOWN, State.NO_MAJORITY_SEEN):
             last = last._replace(until_us=None)  # it may go on running, unseen
         self._last_runs[name] = last
 

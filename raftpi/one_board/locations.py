@@ -33,6 +33,7 @@ class State(Enum):
     STOPPED = "stopped"
     NO_HOLDER = "no_holder"
     NO_MAJORITY = "no_majority"
+    NO_MAJORITY_SEEN = "no_majority_seen"  # the boards that do not answer could have one
     UNKNOWN = "unknown"  # the last answer of the cluster is too old, or no node answers
 
 
@@ -56,32 +57,39 @@ class Location(NamedTuple):
 class Boards:
     """What the statuses say. `answering` has the age of each current status, by board."""
 
-    def __init__(self, views: Iterable[NodeView]) -> None:
-        self.members: set[str] = set()
+    def __init__(self, asked: Iterable[str], views: Iterable[NodeView]) -> None:
+        """`asked` names the boards whose statuses would arrive if they answered."""
+        self.asked = set(asked)
         self.answering: dict[str, int] = {}
         self.cut_off: set[str] = set()
         self.service_names: set[str] = set()
         self.job_names: set[str] = set()
         self.term = 0
+        self._voter_count = 0
         for view in views:
-            if view.status is not None:
+            if view.status is not None and view.is_online:
                 self._add(view.status, view)
 
     def _add(self, status: NodeStatus, view: NodeView) -> None:
-        self.members |= {status.name, *(peer.name for peer in status.peers)}
-        if not view.is_online:
-            return
         self.answering[status.name] = view.age_us
         if is_cut_off(status, view.age_us):
             self.cut_off.add(status.name)
         self.service_names |= {printable(name.encode()) for name in status.report.service_names}
         self.job_names |= {printable(name.encode()) for name in status.report.job_names}
         self.term = max(self.term, status.term)
+        self._voter_count = max(self._voter_count, status.voter_count)
 
     @property
     def lack_majority(self) -> bool:
         """Whether boards answer, and none of them reaches a majority."""
         return bool(self.answering) and self.cut_off == self.answering.keys()
+
+    def state_without_majority(self, board: str | None) -> State:
+        """Return the state of a service that was last on this board, given `lack_majority`."""
+        others_may_have_one = 2 * len(self.asked - self.cut_off) > self._voter_count
+        if others_may_have_one and board not in self.cut_off:
+            return State.NO_MAJORITY_SEEN
+        return State.NO_MAJORITY
 
     def is_in_contact(self, board: str) -> bool:
         """Return whether a board answers and reaches a majority."""
@@ -104,7 +112,7 @@ def locate(
     """
     if holders is None:
         names = sorted(boards.service_names) if boards.lack_majority else []
-        return [Location(name, State.NO_MAJORITY) for name in names]
+        return [Location(name, boards.state_without_majority(None)) for name in names]
     locations = []
     for name in sorted({*holders.holdings, *holders.stopped, *boards.service_names}):
         holding = holders.holdings.get(name)
@@ -126,15 +134,15 @@ def _state(
     if is_stopped and holding is None:
         return State.STOPPED
     if boards.lack_majority:
-        return State.NO_MAJORITY
+        return boards.state_without_majority(holding.board if holding else None)
     if not boards.answering or now_us - holders.read_us > CURRENT_US:
         return State.UNKNOWN
     if holding is None:
         return State.NO_HOLDER
     if is_stopped:
         return State.STOPPING
-    # Any computer can run `raftpi once`, and only members have a status.
-    if holding.board not in boards.members or boards.is_in_contact(holding.board):
+    # Any computer can run `raftpi once`, and a board may have been added since the screen began.
+    if holding.board not in boards.asked or boards.is_in_contact(holding.board):
         if is_late(holding):
             return State.NOT_RENEWED
         return State.UNCONFIRMED if evidence is Evidence.DOUBTED else State.RUNNING

@@ -63,7 +63,7 @@ class LiveServices:
         if self._task is None:
             return False
         now_us = self._clock_us()
-        for event in self._tracker.update(self._holders, Boards(views.values()), now_us):
+        for event in self._tracker.update(self._holders, Boards(views, views.values()), now_us):
             self._events.append({"at_ms": now_us // 1000, **event._asdict()})
         before = self.document
         self.document = _document(self.locations, list(views), self._events)

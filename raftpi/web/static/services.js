@@ -16,7 +16,7 @@ function latestMove({ events }) {
   if (!moves.length) return '';
   const latest = moves.at(-1);
   const otherCount = moves.filter((move) => latest.at_ms - move.at_ms < TOGETHER_MS).length - 1;
-  return otherCount ? `${latest.text} ${otherCount} more under Events.` : latest.text;
+  return otherCount ? `${latest.text} (+${otherCount} more)` : latest.text;
 }
 
 customElements.define('raft-services', class extends PageElement {

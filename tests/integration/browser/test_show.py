@@ -59,7 +59,9 @@ def test_the_page_outlasts_the_leader_and_shows_its_service_move(chromium, clust
             assert not visit.page.context.cookies()
             assert not visit.errors
             cluster.kill(leader)
-            expect(visit.page.locator("raft-services")).to_contain_text("services stop")
+            expect(visit.page.locator("raft-services")).to_contain_text(
+                "services stop", ignore_case=True
+            )
             show.terminate()
             expect(dashboard.headline).to_have_text("raftpi show does not answer")
         finally:

@@ -13,7 +13,7 @@ def test_boards_count_as_gone_only_after_time_to_connect_again(monkeypatch):
     monkeypatch.setattr(show_session, "_now_s", lambda: now_s)
     monkeypatch.setattr(show_session, "open_status_feeds", Mock())
     monkeypatch.setattr(
-        show_session, "DemoMonitor", lambda *_: Mock(statuses=dict, boards=lambda: Boards([]))
+        show_session, "DemoMonitor", lambda *_: Mock(statuses=dict, boards=lambda: Boards([], []))
     )
     monkeypatch.setattr(show_session, "Observer", lambda _: Mock(take=lambda *_: ["pi1 left"]))
     client = Mock(members=lambda: [SimpleNamespace(node_id=1, name="pi1")], status=list)

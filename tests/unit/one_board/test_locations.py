@@ -23,7 +23,7 @@ def boards(marks="+++", term=4, services=("heater",), jobs=(), age_s=0.0):
         silence_us = 60_000_000 if mark == "x" else 0
         status = make_status(number, term=term, report=report, quorum_silence_us=silence_us)
         views.append(NodeView(status, round(age_s * 1e6), connected=mark != "-"))
-    return Boards(views)
+    return Boards(CARDS[: len(marks)], views)
 
 
 def holders(board="pi3", left_s=35, at_s=0, token=7, stopped=(), name="heater"):
@@ -58,7 +58,11 @@ def holders(board="pi3", left_s=35, at_s=0, token=7, stopped=(), name="heater"):
         ),
         (holders(), "--x", "heater stops without a majority"),
         (holders(), "xxx", "heater stops without a majority"),
-        (None, "--x", "heater stops without a majority"),
+        (None, "-xx", "heater stops without a majority"),
+        (holders(), "xx-", "heater stops without a majority"),
+        (holders(), "x--", "heater stops, unless the boards that do not answer have a majority"),
+        (None, "x--", "heater stops, unless the boards that do not answer have a majority"),
+        (holders(), "++", "heater runs on pi3"),
         (holders(), "---", "it is not known where heater runs"),
         (holders(at_s=-20), "+++", "it is not known where heater runs"),
     ],
