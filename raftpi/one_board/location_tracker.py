@@ -30,16 +30,17 @@ class _LastRun(NamedTuple):
 class _Renewals:
     """Counts the renewals of one grant of a lock, while it is not sure that its service runs."""
 
-    def __init__(self, token: int) -> None:
+    def __init__(self, name: str, token: int, *, is_doubted: bool) -> None:
         self.token = token
+        self._name = name
         self._count = 0
-        self._is_doubted = False
+        self._is_doubted = is_doubted
         self._left_ms: int | None = None
         self._term = 0
 
     def update(self, holding: Holding, boards: Boards) -> Evidence | None:
         """Take the last answer for this grant, and return what is known."""
-        if holding.lease is None:
+        if holding.lease is None or not boards.has_seen_any:
             return None
         if self._left_ms is not None and holding.lease.left_ms > self._left_ms:
             self._count += 1
@@ -47,7 +48,7 @@ class _Renewals:
         if boards.term != self._term:
             self._term = boards.term
             self._count = 0
-        if boards.lack_majority or is_late(holding):
+        if not boards.have_contact or is_late(self._name, holding, boards):
             self._is_doubted = True
             self._count = 0
         if self._count >= RENEWAL_COUNT:
@@ -66,12 +67,15 @@ class LocationTracker:
         self.locations: list[Location] = []
         self._holders: Holders | None = None
         self._renewals: dict[str, _Renewals] = {}
+        # Whether the next answer is the first one, and comes after a time without a majority.
+        self._began_in_outage = False
         self._last_runs: dict[str, _LastRun] = {}
 
     def update(self, holders: Holders | None, boards: Boards, now_us: int) -> list[Event]:
         """Take the last answer of the cluster and the current statuses. Return what is new."""
         self._holders = holders
         evidence = self._follow_renewals(holders.holdings if holders else {}, boards)
+        self._began_in_outage = holders is None and (self._began_in_outage or boards.lack_majority)
         before = {location.name: location for location in self.locations}
         self.locations = locate(holders, boards, now_us, evidence)
         events = []
@@ -93,7 +97,7 @@ class LocationTracker:
         for name, holding in holdings.items():
             renewals = before.get(name)
             if renewals is None or renewals.token != holding.token:
-                renewals = _Renewals(holding.token)
+                renewals = _Renewals(name, holding.token, is_doubted=self._began_in_outage)
             self._renewals[name] = renewals
             if found := renewals.update(holding, boards):
                 evidence[name] = found

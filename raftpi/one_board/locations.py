@@ -18,6 +18,8 @@ from raftpi.status import NodeStatus
 CURRENT_US = 15_000_000
 # Every client renews after a third of the time to live. With less than this share left, it is late.
 LATE_SHARE = 0.5
+# The holder of a service that the boards name renews every two seconds (timing.py).
+SERVICE_LATE_MS = 6_000
 
 
 class State(Enum):
@@ -66,7 +68,10 @@ class Boards:
         self.job_names: set[str] = set()
         self.term = 0
         self._voter_count = 0
+        self.has_seen_any = False  # at the start of a screen, the statuses may come last
         for view in views:
+            if view.status is not None:
+                self.has_seen_any = True
             if view.status is not None and view.is_online:
                 self._add(view.status, view)
 
@@ -83,6 +88,11 @@ class Boards:
     def lack_majority(self) -> bool:
         """Whether boards answer, and none of them reaches a majority."""
         return bool(self.answering) and self.cut_off == self.answering.keys()
+
+    @property
+    def have_contact(self) -> bool:
+        """Whether any board answers and reaches a majority."""
+        return any(map(self.is_in_contact, self.answering))
 
     def state_without_majority(self, board: str | None) -> State:
         """Return the state of a service that was last on this board, given `lack_majority`."""
@@ -143,7 +153,7 @@ def _state(
         return State.STOPPING
     # Any computer can run `raftpi once`, and a board may have been added since the screen began.
     if holding.board not in boards.asked or boards.is_in_contact(holding.board):
-        if is_late(holding):
+        if is_late(name, holding, boards):
             return State.NOT_RENEWED
         return State.UNCONFIRMED if evidence is Evidence.DOUBTED else State.RUNNING
     if evidence is Evidence.RENEWED:
@@ -151,10 +161,14 @@ def _state(
     return State.CUT_OFF if holding.board in boards.cut_off else State.SILENT
 
 
-def is_late(holding: Holding) -> bool:
+def is_late(name: str, holding: Holding, boards: Boards) -> bool:
     """Return whether the holder is known to have missed a renewal."""
     lease = holding.lease
-    return lease is not None and lease.left_ms < LATE_SHARE * lease.ttl_ms
+    if lease is None:
+        return False
+    if name in boards.service_names and lease.ttl_ms - lease.left_ms > SERVICE_LATE_MS:
+        return True
+    return lease.left_ms < LATE_SHARE * lease.ttl_ms
 
 
 def outdated_problem_ids(locations: Iterable[Location]) -> set[str]:

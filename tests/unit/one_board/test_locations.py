@@ -4,10 +4,18 @@ import pytest
 
 from raftpi.coordination import LeaseState
 from raftpi.formats.json_documents import NodeView
+from raftpi.one_board import timing
 from raftpi.one_board.holders import Holders, Holding
 from raftpi.one_board.location_texts import card_groups, notes_beside_cards, sentence
 from raftpi.one_board.location_tracker import LocationTracker
-from raftpi.one_board.locations import Boards, Location, State, locate, outdated_problem_ids
+from raftpi.one_board.locations import (
+    SERVICE_LATE_MS,
+    Boards,
+    Location,
+    State,
+    locate,
+    outdated_problem_ids,
+)
 from raftpi.status import ReportStatus
 from tests.support.fake_feeds import make_status
 
@@ -42,11 +50,11 @@ def holders(board="pi3", left_s=35, at_s=0, token=7, stopped=(), name="heater"):
         (holders(left_s=None), "++-", "heater is held by pi3, which does not answer"),
         (holders(left_s=1), "++-", "heater is held by pi3, which does not answer"),
         (holders(), "++x", "heater is held by pi3, which is cut off; the lock ends in 33 s"),
-        (holders(left_s=19), "+++", "heater runs on pi3"),
+        (holders(left_s=30), "+++", "heater runs on pi3"),
         (
-            holders(left_s=17),
+            holders(left_s=29),
             "+++",
-            "heater is held by pi3, which does not renew its lock; the lock ends in 15 s",
+            "heater is held by pi3, which does not renew its lock; the lock ends in 27 s",
         ),
         (holders(board=None), "+++", "heater runs on no board"),
         (holders(board=None, stopped=["heater"]), "+++", "heater is stopped by the owner"),
@@ -69,6 +77,15 @@ def holders(board="pi3", left_s=35, at_s=0, token=7, stopped=(), name="heater"):
 )
 def test_one_look(answer, marks, text):
     assert list(map(sentence, locate(answer, boards(marks), 2_000_000, {}))) == [text]
+
+
+@pytest.mark.parametrize(("left_s", "state"), [(19, State.RUNNING), (17, State.NOT_RENEWED)])
+def test_jobs_and_holders_of_older_releases_may_renew_seldom(left_s, state):
+    assert locate(holders(left_s=left_s), boards(services=()), 0, {})[0].state is state
+
+
+def test_the_holder_of_a_service_may_miss_a_renewal_before_it_is_late():
+    assert 2 * max(timing.SHORT_RENEWAL_S, timing.LONG_RENEWAL_S) < SERVICE_LATE_MS / 1000
 
 
 def test_nothing_is_claimed_without_an_answer_or_for_a_job_that_waits():
@@ -188,6 +205,24 @@ def test_after_an_outage_only_renewals_show_that_a_service_runs():
     assert screen.look("+++", 35, 36, 35, 34, term=5) == []
     assert screen.state is State.UNCONFIRMED
     assert screen.look("+++", 35, 34, term=5) == ["heater runs on pi3."]
+
+
+def test_a_screen_that_began_in_an_outage_waits_for_renewals_too():
+    screen = Screen()
+    screen.tracker.update(None, boards("xxx"), 0)
+    screen.tracker.update(None, boards("+++", term=5), 0)
+    assert screen.look("+++", 36, 35, 34, term=5) == []
+    assert screen.state is State.UNCONFIRMED
+
+
+def test_a_lock_from_before_a_restart_of_all_boards_is_no_running_service():
+    screen = Screen()
+    screen.look("+++", 35)
+    screen.look("---", 35)
+    assert screen.look("+++", 36, 35, 34, term=5) == []
+    assert screen.look("+++", 35, term=5, board="pi1", token=9) == [
+        "heater has moved from pi3 to pi1."
+    ]
 
 
 def test_a_move_whose_beginning_was_not_seen_has_no_duration():
