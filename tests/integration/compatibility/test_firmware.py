@@ -7,7 +7,7 @@ import pytest
 
 from firmware.client import Client
 from firmware.local_cluster import HEAP, Device
-from tests.integration.compatibility.versions import RELEASED, unpack
+from tests.integration.compatibility.versions import folder_of, unpack
 from tests.integration.firmware import conftest
 
 built, micropython = conftest.built, conftest.micropython
@@ -16,7 +16,7 @@ built, micropython = conftest.built, conftest.micropython
 @pytest.mark.slow
 def test_every_key_in_the_flash_is_read_and_new_ones_are_written(built, micropython, tmp_path):
     """Each of the three members has a snapshot, and a log behind it."""
-    unpack(RELEASED / "814cf27c" / "firmware.zip", tmp_path, "pico-cluster/**/*.json")
+    unpack(folder_of("814cf27c") / "firmware.zip", tmp_path, "pico-cluster/**/*.json")
     expected = json.loads((tmp_path / "expected.json").read_bytes())
     cluster = tmp_path / "pico-cluster"
     program = [str(micropython), "-X", f"heapsize={HEAP}", str(built / "unix" / "run.py")]

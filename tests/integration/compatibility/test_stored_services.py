@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.compatibility.versions import RELEASED, TODAY, unpack
+from tests.integration.compatibility.versions import TODAY, folder_of, unpack
 from tests.support.ports import free_ports
 from tests.support.programs import need
 
 pytestmark = pytest.mark.slow
-FOLDER = RELEASED / "2e15bc38"
+FOLDER = folder_of("2e15bc38")
 PROGRAM = str(FOLDER / "program.py")
 ENTER_BOARD = Path(__file__).parent / "own_board" / "enter"
 UNSHARE = ("unshare", "--map-root-user", "--mount", "--net")
