@@ -1,6 +1,7 @@
 """Somebody who uses the playground, with one or several windows."""
 
 import re
+from pathlib import Path
 from typing import Any
 
 from playwright.sync_api import Browser, Locator, Page, expect
@@ -63,6 +64,15 @@ class Visitor:
         session.detach()
         pages = [process for process in processes if process["type"] == "renderer"]
         return int(max(pages, key=lambda process: process["cpuTime"])["id"])
+
+    def memory_bytes(self) -> int:
+        """Return the memory of the process with the page and its worker.
+
+        This is Linux's proportional set size without mapped files. Those are the browser's program,
+        whose share depends on how many other tabs and browsers are open.
+        """
+        summary = Path(f"/proc/{self.busiest_process()}/smaps_rollup").read_text()
+        return 1024 * sum(map(int, re.findall(r"^Pss_(?:Anon|Shmem): +(\d+) kB", summary, re.M)))
 
     def close(self) -> None:
         """Close all windows, and delete the storage."""
