@@ -30,9 +30,10 @@ def test_the_wheel_contains_only_the_package(wheel: Path) -> None:
     assert {name.split("/")[0].split("-")[0] for name in files_of(wheel)} == {"raftpi"}
 
 
-def test_the_metadata_names_the_license(wheel: Path) -> None:
+def test_the_metadata_has_the_license_and_the_readme(wheel: Path) -> None:
     (metadata,) = (text for name, text in files_of(wheel).items() if name.endswith("/METADATA"))
     assert "License: MIT" in metadata.decode().splitlines()
+    assert "# raftpi" in metadata.decode().splitlines()
 
 
 def test_the_same_sources_create_the_same_wheel(tree: Path, wheel: Path, tmp_path: Path) -> None:
