@@ -9,8 +9,9 @@ from tests.deployment.boards.services import journal
 from tests.project.docs.blocks import blocks
 from tests.support.waiting import WaitTimeout, wait_until
 
-PAGE = "docs/COORDINATION.md"
-(ENTRIES,) = blocks(PAGE, "yaml", "raftpi_own_tasks")
+PAGE = "docs/SERVICES.md"
+(EXAMPLE,) = blocks(PAGE, "yaml", "raftpi_own_tasks")
+ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "03:00"}\n'
 (BROKER_TASKS,) = blocks(PAGE, "yaml", "Install the broker")
 HOLDER = "raftpi-holder@mosquitto"
 # The heater ignores SIGTERM, and its unit would wait for ever and spare its children.
@@ -37,7 +38,7 @@ MOVE_LIMIT_S = 150
 
 
 def use_repository(board):
-    """Let apt find the broker without internet."""
+    """Let apt find the manual's packages without internet."""
     board.path("/etc/apt/sources.list").write_text(
         f"deb [trusted=yes] file:{image.REPOSITORY} ./\n"
     )

@@ -52,7 +52,7 @@ REPOSITORY = "/srv/debs"
 DOWNLOAD = f"""\
 mkdir -p "$1{REPOSITORY}/partial" && cd "$1{REPOSITORY}" &&
 APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq -o Dir::Cache::Archives="$PWD" --download-only \
-    install mosquitto mosquitto-clients &&
+    install mosquitto mosquitto-clients unbound dns-root-data bind9-dnsutils &&
 for file in *.deb; do
     dpkg-deb --field $file
     printf 'Filename: ./%s\\nSize: %s\\n' $file $(stat -c %s $file)

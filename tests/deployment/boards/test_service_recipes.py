@@ -1,0 +1,214 @@
+"""The recipes of SERVICES.md, used from another computer before and after a pulled cable."""
+
+import re
+import textwrap
+from collections.abc import Iterator
+
+import pytest
+import yaml
+
+from tests.deployment.boards.bench.bench import Bench
+from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.household import (
+    BOARDS,
+    LAPTOP,
+    MAKE_BOARDS,
+    SUBNET,
+    Household,
+    addresses_of,
+    cable_pulled,
+    new_household,
+)
+from tests.deployment.boards.one_board import BROKER_TASKS, MOVE_LIMIT_S, PAGE, use_repository
+from tests.deployment.boards.services import is_active, journal
+from tests.project.docs.blocks import blocks
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mark.soak]
+
+BROKER = f"{SUBNET}.50"
+NAME_SERVER = f"{SUBNET}.53"
+LAMP = f"{SUBNET}.60"
+PASSWORD = "choose-a-password"
+UNBOUND_SETTINGS = "/etc/unbound/unbound.conf.d"
+# Otherwise unbound would try to reach the root servers.
+FORWARD_TO_THE_ROUTER = f'forward-zone:\n  name: "."\n  forward-addr: {SUBNET}.1\n'
+
+
+def block(language: str, containing: str) -> str:
+    (found,) = blocks(PAGE, language, containing)
+    return found
+
+
+SETTINGS = (
+    block("yaml", "check: mosquitto_pub -h"),
+    block("yaml", "name-server:"),
+    # The test cannot wait for the night.
+    block("yaml", "lights-off:").replace("23:30", "minutely"),
+)
+TASKS = "\n".join(
+    [
+        BROKER_TASKS.split("\n\n")[0],
+        block("yaml", "List the users"),
+        block("yaml", "Install the name server"),
+        block("yaml", "Install the recorder"),
+        block("yaml", "Install the job"),
+    ]
+)
+ASK_FOR_THE_BROKER = block("sh", "dig ").split()
+RUN_THE_JOB = block("sh", "one-board trigger")
+
+
+@pytest.fixture(scope="module")
+def household(bench: Bench, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+    with new_household(tmp_path_factory.mktemp("household")) as household:
+        laptop = household.laptop
+        laptop.run(MAKE_BOARDS)
+        for computer in (LAPTOP, *BOARDS):
+            use_repository(computer)
+        for board in BOARDS:
+            board.path(UNBOUND_SETTINGS).mkdir(parents=True)
+            board.path(f"{UNBOUND_SETTINGS}/router.conf").write_text(FORWARD_TO_THE_ROUTER)
+        LAPTOP.run("apt-get", "install", "-y", "mosquitto-clients", "bind9-dnsutils")
+        start_lamp()
+        services = {}
+        for text in SETTINGS:
+            services.update(yaml.safe_load(text)["raftpi_one_board"])
+        variables = {"raftpi_own_tasks": "own.yml", "raftpi_one_board": services}
+        with (laptop.clone / "ansible/inventory.yml").open("a") as inventory:
+            inventory.write(textwrap.indent(yaml.safe_dump(variables), "    "))
+        install(household, TASKS)
+        yield household
+
+
+@pytest.fixture(autouse=True)
+def standbys(household: Household) -> None:
+    def all_wait() -> bool:
+        rows = BOARDS[0].attempt("raftpi", "locks", "one-board/").stdout.splitlines()[1:]
+        return [row.split()[-1] for row in rows if "lights-off" not in row] == ["2", "2"]
+
+    wait_until(all_wait, "both services have two standbys", MOVE_LIMIT_S, poll_s=1)
+
+
+def install(household: Household, tasks: str) -> None:
+    (household.laptop.clone / "ansible/own.yml").write_text(tasks)
+    shown = household.laptop.run("make boards")
+    assert "The cluster is healthy" in shown, shown
+    assert "stays stopped" not in shown, shown
+
+
+def start_lamp() -> None:
+    """Let the laptop answer the job's request, and log who has sent it."""
+    LAPTOP.run("ip", "address", "add", f"{LAMP}/24", "dev", "eth0")
+    LAPTOP.path("/srv/lamp").mkdir()
+    LAPTOP.path("/srv/lamp/off").touch()
+    server = ("python3", "-u", "-m", "http.server", "--directory=/srv/lamp", "80")
+    LAPTOP.run("systemd-run", "--unit=lamp", *server)
+
+
+def lamp_callers() -> list[str]:
+    """Return the address from which each request has come, the oldest first."""
+    log = LAPTOP.run("journalctl", "--unit=lamp", "--output=cat")
+    return re.findall(r'^(\S+) .*"GET /off HTTP/1.1" 200', log, re.MULTILINE)
+
+
+def next_lamp_caller() -> Board:
+    count = len(lamp_callers())
+    wait_until(lambda: len(lamp_callers()) > count, "the job runs", MOVE_LIMIT_S, poll_s=1)
+    return board_at(lamp_callers()[-1])
+
+
+def board_at(address: str) -> Board:
+    (board,) = [board for board in BOARDS if address in addresses_of(board)]
+    return board
+
+
+def publishes(*options: str) -> bool:
+    """Return whether the broker accepts a message from the laptop."""
+    words = ("mosquitto_pub", "-h", BROKER, "-q", "1", "-t", "sensors/attic", "-m", "21.5")
+    return LAPTOP.attempt("timeout", "3", *words, *options).returncode == 0
+
+
+def assert_only_password_works(password: str) -> None:
+    login = ("-u", "home", "-P", password)
+    wait_until(lambda: publishes(*login), "the broker answers", MOVE_LIMIT_S, poll_s=1)
+    assert not publishes()
+    assert not publishes("-u", "home", "-P", "wrong")
+    assert not publishes("-p", "1884")
+
+
+def wait_for_record() -> Board:
+    """Wait until the recorder on the broker's board has a new message, and return that board."""
+    assert_only_password_works(PASSWORD)
+    holder = board_at(BROKER)
+    before = journal(holder, "recorder", 1)
+
+    def is_recorded() -> bool:
+        publishes("-u", "home", "-P", PASSWORD)
+        last = journal(holder, "recorder", 1)
+        return last != before and "sensors/attic 21.5" in last
+
+    wait_until(is_recorded, "the message is recorded", MOVE_LIMIT_S, poll_s=1)
+    assert [board for board in BOARDS if is_active(board, "recorder")] == [holder]
+    return holder
+
+
+def resolves_by_udp() -> bool:
+    answer = LAPTOP.attempt(*ASK_FOR_THE_BROKER, "+notcp", "+ignore", "+tries=1", "+timeout=2")
+    return answer.stdout.split() == [BROKER]
+
+
+def test_the_broker_needs_its_password_on_each_board() -> None:
+    assert_only_password_works(PASSWORD)
+    holder = board_at(BROKER)
+    with cable_pulled(holder):
+        assert_only_password_works(PASSWORD)
+        assert board_at(BROKER) != holder
+
+
+def test_the_name_server_answers_another_computer_by_udp() -> None:
+    assert resolves_by_udp()
+    holder = board_at(NAME_SERVER)
+    with cable_pulled(holder):
+        wait_until(resolves_by_udp, "another board answers", MOVE_LIMIT_S, poll_s=1)
+        assert board_at(NAME_SERVER) != holder
+
+
+def test_unbound_needs_interface_automatic() -> None:
+    holder = board_at(NAME_SERVER)
+    path = holder.path(f"{UNBOUND_SETTINGS}/lan.conf")
+    settings = path.read_text()
+    try:
+        path.write_text(settings.replace("interface-automatic: yes", ""))
+        holder.run("systemctl", "restart", "unbound")
+        holder.run("dig", "@127.0.0.1", "localhost")
+        assert not resolves_by_udp()
+    finally:
+        path.write_text(settings)
+        holder.run("systemctl", "restart", "unbound")
+    assert resolves_by_udp()
+
+
+def test_the_second_unit_follows_the_broker() -> None:
+    holder = wait_for_record()
+    with cable_pulled(holder):
+        assert wait_for_record() != holder
+
+
+def test_the_job_runs_at_its_times_and_by_hand() -> None:
+    last = next_lamp_caller()
+    with cable_pulled(last):
+        other = next_lamp_caller()
+        assert other != last
+        count = len(lamp_callers())
+        other.run("sh", "-ec", RUN_THE_JOB)
+        # Much less than a minute, after which it would run anyway.
+        wait_until(lambda: len(lamp_callers()) > count, "the job runs by hand", 30, poll_s=1)
+        assert other.name in other.run("raftpi", "get", "one-board/lights-off")
+
+
+def test_a_changed_password_and_a_changed_second_unit_take_effect(household: Household) -> None:
+    install(household, TASKS.replace(PASSWORD, "another").replace("sensors/#", "rooms/#"))
+    assert_only_password_works("another")
+    assert not publishes("-u", "home", "-P", PASSWORD)
+    assert "rooms/#" in board_at(BROKER).run("pgrep", "--list-full", "mosquitto_sub")
