@@ -73,7 +73,7 @@ raftpi:
     # A message when the cluster has a problem: see docs/MONITORING.md.
     # raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC
 
-    # Your services and jobs, each on one board at a time: see docs/COORDINATION.md.
+    # Your services and jobs, each on one board at a time: see docs/SERVICES.md.
     # raftpi_one_board:
     #   mosquitto: {address: 192.168.1.50}
     # raftpi_own_tasks: own.yml

@@ -8,7 +8,7 @@ import re
 
 from raftpi.one_board.units import systemctl
 
-_REMEDY = 'Write the unit as in docs/COORDINATION.md, "Containers"'
+_REMEDY = 'Write the unit as in docs/SERVICES.md, "Containers"'
 _SETTINGS = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStopPost")
 # systemd shows a command without its quotes, so a call inside `sh -c` looks like any other.
 _COMMAND = re.compile(
