@@ -17,8 +17,6 @@ def with_interruption(command):
 @pytest.mark.slow
 def test_the_examples_print_what_the_page_shows(tmp_path_factory, monkeypatch):
     monkeypatch.setitem(VARYING, r'(?<="revision": )\d+', "N")
-    # What a node has logged last depends on whether it leads.
-    monkeypatch.setitem(VARYING, r"^[\d-]{10} [\d:,]{12} (INFO|WARNING) .*", "a line of the log")
     page = (ROOT / "docs/COMMAND.md").read_text(encoding="utf-8")
     (preparation,) = blocks("docs/TUTORIAL.md", "console", "export RAFTPI_DIR")
     with Terminal(tmp_path_factory.mktemp("home")) as terminal:
