@@ -96,7 +96,9 @@ def _usage(parser: Parser) -> str:
         return f"{parser.prog} {{{','.join(parser.commands)}}} …"
     actions = _documented(parser)
     named = [action for action in actions if action.required or not action.option_strings]
-    options = ["[OPTIONS]"] if named != actions else []
+    # Options come first, because the words after a program's name are passed to that program.
+    named.sort(key=lambda action: not action.option_strings)
+    options = ["[OPTIONS]"] if len(named) < len(actions) else []
     return " ".join([parser.prog, *options, *map(_form, named)])
 
 

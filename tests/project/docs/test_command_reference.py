@@ -28,3 +28,7 @@ def test_each_command_has_a_section_that_explains_all_its_arguments():
         named = set(re.findall(r"`(-[\w-]+)", sections[parser.prog]))
         options = {name for name, one in parser.options.items() if one.help != argparse.SUPPRESS}
         assert options - named == {"-h", "--help"}, parser.prog
+
+
+def test_a_required_option_stands_before_the_program():
+    assert "`raftpi once [OPTIONS] --calendar TIMES NAME COMMAND …`" in reference()
