@@ -1,7 +1,7 @@
 """Build a reproducible wheel. Everything but the license is configured in pyproject.toml.
 
-The names of releases on boards contain a checksum of the wheel. So building the same sources again
-must create the same wheel.
+The name of a release on a board contains a hash of the package's files in the wheel. So no file of
+an earlier build may get into it.
 """
 
 import os
