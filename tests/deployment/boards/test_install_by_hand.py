@@ -1,4 +1,4 @@
-"""The manual's steps without Ansible, taken from its pages and run on a new virtual board."""
+"""The manual's steps without Ansible, taken from their page and run on a new virtual board."""
 
 import json
 import re
@@ -13,16 +13,20 @@ from tests.deployment.boards.bench import image
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.deployment import STRIP_DEVICE
+from tests.deployment.boards.services import DAEMON, is_active, main_pid
 from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 from tests.unit.strip.pipe_strip import PipeStrip
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
-GUIDE, OPERATIONS = "HARDWARE_SETUP.md", "docs/OPERATIONS.md"
+GUIDE = "docs/WITHOUT_ANSIBLE.md"
 # Not a board of the cluster.
 NUMBER = 9
 HOME = "/home/anna"
+# It takes the place of the page's broker, which needs the internet.
+HEATER = "[Service]\nExecStart=sleep infinity\n"
+HOLDER = "raftpi-holder@heater"
 # Files that Raspberry Pi OS has, and pins for a board that has none.
 SYSTEM_FILES = {
     "/etc/sudoers.d/anna": "anna ALL=(ALL) NOPASSWD:ALL\n",
@@ -60,17 +64,21 @@ def findings(board: Board) -> dict[str, dict[str, str]]:
     return {finding["name"]: finding for finding in found["findings"]}
 
 
-def install(board: Board) -> None:
+def copy_the_release(board: Board) -> None:
     (steps,) = blocks(GUIDE, "sh", "/opt/raftpi/releases/manual")
-    apt, rest = steps.split("\n", 1)
+    as_anna(board, f"cd repository\n{steps}")
+
+
+def install(board: Board) -> None:
+    (apt,) = blocks(GUIDE, "sh", "apt install")
     # The board has no internet, so its image has the packages. lgpio is of no use without pins.
     assert set(apt.removeprefix("sudo apt install ").split()) <= {*image.PACKAGES, "python3-lgpio"}
-    as_anna(board, f"cd repository\n{rest}")
-    (settings,) = blocks(GUIDE, "toml")
+    copy_the_release(board)
+    (settings,) = blocks(GUIDE, "toml", "[node]")
     board.path(f"{HOME}/raftpi.toml").write_text(settings.replace("192.168.1.11", board.address))
     (make_keys,) = re.findall(r"`(raftpi keys make [^`]+)`", (ROOT / GUIDE).read_text())
     as_anna(board, f"{make_keys}\ncp -r cluster-keys/pi1 .")
-    (start,) = blocks(GUIDE, "sh", "systemctl enable")
+    (start,) = blocks(GUIDE, "sh", "usermod")
     as_anna(board, start)
 
 
@@ -97,7 +105,7 @@ def add_and_remove_a_strip(board: Board) -> None:
 
 
 def send_notifications(board: Board) -> None:
-    (steps,) = blocks("docs/MONITORING.md", "sh", "notify.toml")
+    (steps,) = blocks(GUIDE, "sh", "notify.toml")
     as_anna(board, steps.splitlines()[0])
     settings, message = board.path("/etc/raftpi/notify.toml"), "/var/lib/raftpi-notify/message"
     settings.write_text('command = "ls /home"')  # this fails only in the sandbox
@@ -123,6 +131,25 @@ def spoil_the_next_start(board: Board) -> None:
     as_anna(board, "sudo systemctl enable raftpi; sudo systemctl start raftpi-notify")
     board.run("systemctl", "reload", "raftpi")
     wait_until(lambda: ids() == [], "both have ended", 30)
+
+
+def add_a_service(board: Board) -> None:
+    board.path("/etc/systemd/system/heater.service").write_text(HEATER)
+    board.path(f"{HOME}/one-board.toml").write_text("[heater]\n")
+    (steps,) = blocks(GUIDE, "sh", "--until guards")
+    as_anna(board, steps)
+    wait_until(lambda: is_active(board, "heater"), "the service runs", 30)
+
+
+def upgrade(board: Board) -> None:
+    old_pids = {unit: main_pid(board, unit) for unit in (DAEMON, HOLDER)}
+    copy_the_release(board)
+    (restart_daemon,) = blocks(GUIDE, "sh", "until raftpi ready")
+    (restart_holders,) = blocks(GUIDE, "sh", "--until standbys")
+    as_anna(board, restart_daemon + restart_holders)
+    wait_until(lambda: is_active(board, "heater"), "the service runs again", 60)
+    for unit, old_pid in old_pids.items():
+        assert main_pid(board, unit) not in (0, old_pid), unit
 
 
 def test_install_use_and_uninstall(board: Board) -> None:
@@ -158,15 +185,20 @@ def test_install_use_and_uninstall(board: Board) -> None:
     assert [each for each in found.values() if each["verdict"] == "problem"] == []
 
     assert found["journal"]["text"].startswith("in memory")
-    (keep_journal,) = blocks("docs/STATUS.md", "sh", "Storage=persistent")
+    (keep_journal,) = blocks(GUIDE, "sh", "Storage=persistent")
     as_anna(board, keep_journal)
     wait_until(lambda: findings(board)["journal"]["text"].startswith("on the disk"), "it has moved")
 
     add_and_remove_a_strip(board)
+    add_a_service(board)
+    upgrade(board)
 
-    (uninstall,) = blocks(OPERATIONS, "sh", "userdel")
+    (uninstall,) = blocks(GUIDE, "sh", "userdel")
     as_anna(board, uninstall)
     left = board.run(
         "find", "/etc", "/opt", "/usr", "/var/lib", "/var/cache", "-name", "raftpi*", "-prune"
     ).split()
     assert left == ["/var/lib/raftpi-backup"]
+    assert not is_active(board, "heater")
+    board.run("sh", "-c", "systemctl daemon-reload && systemctl start heater")
+    assert is_active(board, "heater")

@@ -63,7 +63,7 @@ INTRODUCTION = f"""\
 # Configuration
 
 Each board has a configuration file, `/etc/raftpi/raftpi.toml`. The Ansible playbook writes it \
-from the inventory; [without Ansible](../HARDWARE_SETUP.md#install-by-hand) you write it \
+from the inventory; [without Ansible](WITHOUT_ANSIBLE.md#install) you write it \
 yourself. This page shows how to check and change the file, and then lists every setting.
 
 ## Example

@@ -1,4 +1,4 @@
-"""HARDWARE_SETUP.md: wiring, timing, inventory and configuration are those of the product."""
+"""The guides for the installation: wiring, timing and configuration are those of the product."""
 
 import re
 from xml.etree import ElementTree
@@ -9,21 +9,14 @@ from raftpi.config.file import check_text
 from raftpi.config.schema import KEYS
 from raftpi.raft.configuration import PROFILES
 from tests import ROOT
+from tests.project.docs.blocks import blocks
 
 GUIDE = (ROOT / "HARDWARE_SETUP.md").read_text(encoding="utf-8")
 
 
-def test_the_led_settings_in_the_inventory_exist() -> None:
-    known = {key.name for key in KEYS if key.section == "lamp"}
-    found = re.findall(r"raftpi_lamp_settings: \{(.*)\}", GUIDE)
-    assert found
-    for inline in found:
-        assert {pair.split(":")[0].strip() for pair in inline.split(",")} <= known
-
-
-def test_the_configuration_example_is_valid() -> None:
-    (example,) = re.findall(r"^```toml\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
-    assert check_text(example, "HARDWARE_SETUP.md").me.name == "pi1"
+def test_the_configuration_for_an_installation_by_hand_is_valid() -> None:
+    (example,) = blocks("docs/WITHOUT_ANSIBLE.md", "toml", "[node]")
+    assert check_text(example, "raftpi.toml").me.name == "pi1"
 
 
 def test_the_timings_are_those_of_the_profiles() -> None:
