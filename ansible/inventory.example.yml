@@ -94,4 +94,4 @@ raftpi:
     #     read: ["set-points/"]
     #     public: "…40 characters…"
 
-    # roles/raftpi/defaults/main.yml describes all other variables.
+    # docs/INVENTORY.md describes all other variables.
