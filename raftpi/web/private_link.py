@@ -18,6 +18,8 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 SECRET_BYTES = 10
 # In the format of proc_net(5). A browser may reach 127.0.0.1 with a socket of either family.
 SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+# A table that changes while it is read may skip a row.
+READ_COUNT = 3
 _ESTABLISHED = "01"
 _ROOT = 0
 
@@ -72,15 +74,16 @@ class _Socket(NamedTuple):
 
 def _is_own_connection(client_port: int, server_port: int) -> bool:
     """Return False if the client is another user, or has gone. Only Linux tells that."""
-    sockets = _sockets()
-    if not sockets:
-        return True
-    clients = [found for found in sockets if found[:2] == (client_port, server_port)]
-    if clients:
-        # A socket that was closed counts as root's.
-        return all(client.is_established and client.is_own for client in clients)
+    for _ in range(READ_COUNT):
+        sockets = _sockets()
+        if not sockets:
+            return True
+        if clients := [found for found in sockets if found[:2] == (client_port, server_port)]:
+            # A socket that was closed counts as root's.
+            return all(client.is_established and client.is_own for client in clients)
     # The client has reset the connection, or is a browser of Windows, outside the kernel of WSL.
-    return _Socket(server_port, client_port, is_established=True, is_own=True) in _sockets()
+    is_open = _Socket(server_port, client_port, is_established=True, is_own=True) in sockets
+    return is_open and "microsoft" in os.uname().release.lower()
 
 
 def _sockets() -> list[_Socket]:
