@@ -29,11 +29,15 @@ class Holding(NamedTuple):
 
 
 class Holders(NamedTuple):
-    """One answer of the cluster, which came at `read_us` on the client's clock."""
+    """One answer of the cluster, which came at `read_us` on the client's clock.
+
+    Its requests took `duration_us` together.
+    """
 
     holdings: dict[str, Holding]
     stopped: frozenset[str]
     read_us: int
+    duration_us: int = 0
 
 
 def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
@@ -41,6 +45,7 @@ def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
 
     Each of its requests may take `timeout_us`.
     """
+    began_us = caller.now_us()
     keys = yield from list_all(caller, PREFIX, timeout_us)
     locks = yield from read_locks(caller, PREFIX.encode(), timeout_us)
     holdings = {}
@@ -53,7 +58,8 @@ def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
         name = printable(lock.name[len(PREFIX) :])
         holdings[name] = Holding(printable(lock.value), lock.token, lease)
     stopped = frozenset(printable(name.encode()) for name in stopped_names(keys))
-    return Holders(holdings, stopped, caller.now_us())
+    read_us = caller.now_us()
+    return Holders(holdings, stopped, read_us, read_us - began_us)
 
 
 def printable(data: bytes) -> str:

@@ -11,6 +11,8 @@ from raftpi.one_board.locations import Boards, Evidence, Location, State, is_lat
 
 # The time of a lock also grows by a renewal that was already under way, or by a new leader.
 RENEWAL_COUNT = 2
+# For the milliseconds of a lease, and the drift between the two clocks.
+ROUNDING_US = 100_000
 
 
 class Event(NamedTuple):
@@ -35,20 +37,31 @@ class _Renewals:
         self._name = name
         self._count = 0
         self._is_doubted = is_doubted
-        self._left_ms: int | None = None
-        self._term = 0
+        self._renewed_us: int | None = None
+        self._term: int | None = None
+        self._has_missed_statuses = False
 
-    def update(self, holding: Holding, boards: Boards) -> Evidence | None:
-        """Take the last answer for this grant, and return what is known."""
-        if holding.lease is None or not boards.has_seen_any:
+    def update(self, holders: Holders, boards: Boards) -> Evidence | None:
+        """Take the last answer of the cluster, and return what is known of this grant."""
+        holding = holders.holdings[self._name]
+        renewed_us = _renewed_us(holding, holders.read_us)
+        if renewed_us is None:
             return None
-        if self._left_ms is not None and holding.lease.left_ms > self._left_ms:
+        if not boards.answering:
+            self._has_missed_statuses = self._term is not None
+            return None
+        earliest_us = renewed_us - holders.duration_us - ROUNDING_US
+        if self._renewed_us is not None and earliest_us > self._renewed_us:
             self._count += 1
-        self._left_ms = holding.lease.left_ms
-        if boards.term != self._term:
-            self._term = boards.term
+        self._renewed_us = renewed_us
+        has_same_leader = boards.know_leader and boards.term == self._term
+        if not has_same_leader:
             self._count = 0
-        if not boards.have_contact or is_late(self._name, holding, boards):
+        # With the same leader, it was only this computer that had lost its network.
+        had_outage = boards.lack_majority or (self._has_missed_statuses and not has_same_leader)
+        self._term = boards.term
+        self._has_missed_statuses = False
+        if had_outage or is_late(self._name, holding, boards):
             self._is_doubted = True
             self._count = 0
         if self._count >= RENEWAL_COUNT:
@@ -74,7 +87,7 @@ class LocationTracker:
     def update(self, holders: Holders | None, boards: Boards, now_us: int) -> list[Event]:
         """Take the last answer of the cluster and the current statuses. Return what is new."""
         self._holders = holders
-        evidence = self._follow_renewals(holders.holdings if holders else {}, boards)
+        evidence = self._follow_renewals(holders, boards) if holders else {}
         self._began_in_outage = holders is None and (self._began_in_outage or boards.lack_majority)
         before = {location.name: location for location in self.locations}
         self.locations = locate(holders, boards, now_us, evidence)
@@ -90,16 +103,16 @@ class LocationTracker:
                 events.append(Event(f"{old.name} no longer runs on {old.board}."))
         return list(dict.fromkeys(events))
 
-    def _follow_renewals(self, holdings: dict[str, Holding], boards: Boards) -> dict[str, Evidence]:
+    def _follow_renewals(self, holders: Holders, boards: Boards) -> dict[str, Evidence]:
         before = self._renewals
         self._renewals = {}
         evidence = {}
-        for name, holding in holdings.items():
+        for name, holding in holders.holdings.items():
             renewals = before.get(name)
             if renewals is None or renewals.token != holding.token:
                 renewals = _Renewals(name, holding.token, is_doubted=self._began_in_outage)
             self._renewals[name] = renewals
-            if found := renewals.update(holding, boards):
+            if found := renewals.update(holders, boards):
                 evidence[name] = found
         return evidence
 
@@ -143,6 +156,7 @@ class LocationTracker:
 
 
 def _renewed_us(holding: Holding, read_us: int) -> int | None:
+    """Return when the lock was renewed at the latest, if the leader has told its lease."""
     if holding.lease is None:
         return None
     return read_us - (holding.lease.ttl_ms - holding.lease.left_ms) * 1000

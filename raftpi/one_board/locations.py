@@ -67,11 +67,10 @@ class Boards:
         self.service_names: set[str] = set()
         self.job_names: set[str] = set()
         self.term = 0
+        self.know_leader = False
         self._voter_count = 0
-        self.has_seen_any = False  # at the start of a screen, the statuses may come last
+        self._cut_off_voter_count = 0
         for view in views:
-            if view.status is not None:
-                self.has_seen_any = True
             if view.status is not None and view.is_online:
                 self._add(view.status, view)
 
@@ -79,6 +78,10 @@ class Boards:
         self.answering[status.name] = view.age_us
         if is_cut_off(status, view.age_us):
             self.cut_off.add(status.name)
+            if status.standing == "voter":
+                self._cut_off_voter_count += 1
+        if status.leader:
+            self.know_leader = True
         self.service_names |= {printable(name.encode()) for name in status.report.service_names}
         self.job_names |= {printable(name.encode()) for name in status.report.job_names}
         self.term = max(self.term, status.term)
@@ -89,14 +92,9 @@ class Boards:
         """Whether boards answer, and none of them reaches a majority."""
         return bool(self.answering) and self.cut_off == self.answering.keys()
 
-    @property
-    def have_contact(self) -> bool:
-        """Whether any board answers and reaches a majority."""
-        return any(map(self.is_in_contact, self.answering))
-
     def state_without_majority(self, board: str | None) -> State:
         """Return the state of a service that was last on this board, given `lack_majority`."""
-        others_may_have_one = 2 * len(self.asked - self.cut_off) > self._voter_count
+        others_may_have_one = 2 * self._cut_off_voter_count < self._voter_count
         if others_may_have_one and board not in self.cut_off:
             return State.NO_MAJORITY_SEEN
         return State.NO_MAJORITY

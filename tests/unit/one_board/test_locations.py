@@ -225,6 +225,28 @@ def test_a_lock_from_before_a_restart_of_all_boards_is_no_running_service():
     ]
 
 
+def test_renewals_in_step_with_the_reads_are_seen():
+    screen = Screen()
+    screen.look("xxx", 35)
+    assert screen.look("+++", 35, 35, 35, term=5) == ["heater runs on pi3."]
+
+
+def test_a_slow_answer_is_no_renewal():
+    tracker = LocationTracker()
+    for at_s, late_s in [(0, 0), (1, 0), (2, 1), (3, 2), (4, 3)]:
+        answer = holders(left_s=35 - at_s, at_s=at_s + late_s)
+        tracker.update(answer._replace(duration_us=late_s * 10**6), boards("++-"), answer.read_us)
+        assert tracker.locations[0].state is State.SILENT
+
+
+def test_a_gap_in_the_network_of_the_screen_causes_no_doubt():
+    screen = Screen()
+    screen.look("+++", 35)
+    screen.look("---", 34)
+    screen.look("+++", 35)
+    assert screen.state is State.RUNNING
+
+
 def test_a_move_whose_beginning_was_not_seen_has_no_duration():
     screen = Screen()
     screen.look("++-", 10)
