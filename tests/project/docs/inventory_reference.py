@@ -58,6 +58,8 @@ the whole value from `vars`. `ansible_host` is the address or name of a board fo
 installs anything.
 - For a wrong indentation, or a typing error in the prefix `raftpi_` itself, it names the line, \
 applies the rest, and ends with an error.
+- A service that is not indented below `raftpi_one_board:` is named too, but is no error, because \
+it could be a variable of your own.
 """
 
 
