@@ -10,18 +10,37 @@ import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from raftpi.config.file import Config
 from raftpi.config.report_file import SERVICE_RUNTIME, report_path
 from raftpi.notify.comparisons import Comparisons, Finding
 from raftpi.notify.outbox import Missed, Outbox, Retry
-from raftpi.notify.recurrence import History, Recurrence
+from raftpi.notify.recurrence import History, Phase, Recurrence
 from raftpi.notify.release_files import ReleaseFiles
 from raftpi.notify.schedule import Message, Schedule
 from raftpi.system.durable_file import replace_file
 
 SERVICE_STATE = Path("/var/lib/raftpi-notify")
+
+
+class _Flags(NamedTuple):
+    """The fields that stand for the `phase` of a history in the file, as 0.5.0 reads them."""
+
+    has_lasted: bool = False
+    was_over: bool = False
+    is_recurring: bool = False
+
+
+_FLAGS_BY_PHASE = {
+    Phase.BRIEF: _Flags(),
+    Phase.LASTED: _Flags(has_lasted=True),
+    Phase.RETURNED: _Flags(has_lasted=True, was_over=True),
+    Phase.BRIEF_RECURRING: _Flags(is_recurring=True),
+    Phase.LASTED_RECURRING: _Flags(has_lasted=True, is_recurring=True),
+    Phase.RETURNED_RECURRING: _Flags(has_lasted=True, was_over=True, is_recurring=True),
+}
+_PHASES_BY_FLAGS = {flags: phase for phase, flags in _FLAGS_BY_PHASE.items()}
 
 
 @dataclass(slots=True, kw_only=True)
@@ -64,14 +83,31 @@ def _state(found: dict[str, Any]) -> State:
         outbox=Outbox(**with_last(found.get("outbox", {"last": {}}), Missed)),
         retry=Retry(**found.get("retry", {})),
         release=ReleaseFiles(**found.get("release", {})),
-        recurrence=Recurrence({key: History(**one) for key, one in histories.items()}),
+        recurrence=Recurrence({key: _history(stored) for key, stored in histories.items()}),
     )
+
+
+def _history(stored: dict[str, Any]) -> History:
+    flags = {name: value for name, value in stored.items() if name in _Flags._fields}
+    others = {name: value for name, value in stored.items() if name not in flags}
+    return History(phase=_PHASES_BY_FLAGS[_Flags(**flags)], **others)
+
+
+def _stored_fields(fields: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return the fields of a dataclass as the file has them."""
+    stored: dict[str, Any] = {}
+    for name, value in fields:
+        if isinstance(value, Phase):
+            stored.update(_FLAGS_BY_PHASE[value]._asdict())
+        else:
+            stored[name] = value
+    return stored
 
 
 def save_state(config: Config, state: State, uptime_s: float) -> None:
     """Store the state. Raises OSError; the file in memory is written even if the disk fails."""
     in_memory, on_disk = state_paths(config)
-    document = asdict(state)
+    document = asdict(state, dict_factory=_stored_fields)
     replace_file(in_memory, json.dumps(document | {"uptime_s": uptime_s}).encode())
     data = _durable(document)
     if data != (on_disk.read_bytes() if on_disk.exists() else _durable(asdict(State()))):
