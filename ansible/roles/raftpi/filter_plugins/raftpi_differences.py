@@ -5,17 +5,53 @@ Tasks work only on what these return, so a board that is in order gets no furthe
 
 import hashlib
 import tomllib
+from collections.abc import Callable, Iterable, Mapping
 from fnmatch import fnmatchcase
 from pathlib import Path
+from typing import Any
+
+# A mapping from the role's variables, or from the JSON of survey.py.
+Table = Mapping[str, Any]
+# A damaged release may have lost hundreds of files.
+NAMED_DAMAGED_COUNT = 10
 
 
-def differing_files(wanted, found):
+def difference_texts(
+    survey: Table,
+    *,
+    new_people: Iterable[str],
+    file_differences: Iterable[Table],
+    access_files: Mapping[str, Table],
+    service_files: Iterable[Table],
+    unit_differences: Iterable[Table],
+) -> list[str]:
+    """Return a text for each way in which a board differs from what it should have.
+
+    `new_people` are not yet in the group raftpi. The two kinds of differences are results of
+    `differing_files` and `differing_units`. The two kinds of files are compared here.
+    """
+    texts = [f"the package {name} is missing" for name in survey["missing_packages"]]
+    texts += [f"the user {name} is missing" for name in survey["missing_users"]]
+    texts += [f"{name} is not in the group raftpi" for name in new_people]
+    if not survey["current"]:
+        texts.append("/opt/raftpi/current is missing")
+    texts += [f"{path} is damaged" for path in survey["damaged_files"][:NAMED_DAMAGED_COUNT]]
+    texts += [f"{path} does not belong to the user raftpi" for path in survey["foreign_data"]]
+    compared = differing_files([*access_files.values(), *service_files], survey["paths"])
+    # A file may be listed for its content and for its mode. Like Ansible's `unique`, ignore case.
+    unique_texts: dict[str, str] = {}
+    for difference in [*file_differences, *compared, *unit_differences]:
+        unique_texts.setdefault(difference["text"].lower(), difference["text"])
+    return [*texts, *unique_texts.values()]
+
+
+def differing_files(wanted: Iterable[Table], found: Table) -> list[Table]:
     """Return the files that differ, each with a `text` for people.
 
     A file has the arguments of the module raftpi_file. With `when: false` it is left alone.
     `found` is `paths` of the survey.
     """
-    differing = []
+    differing: list[Table] = []
     for given in wanted:
         if given.get("when", True):
             file = {"mode": "0644", "owner": "root:root", "absent": False, "notify": [], **given}
@@ -24,7 +60,7 @@ def differing_files(wanted, found):
     return differing
 
 
-def _difference(file, found):
+def _difference(file: Table, found: Table | None) -> str:
     if file["absent"]:
         return "is no longer wanted" if found else ""
     if not found:
@@ -36,12 +72,12 @@ def _difference(file, found):
     return ""
 
 
-def copies(names, source, destination):
+def copies(names: Iterable[str], source: str, destination: str) -> list[Table]:
     """Return the files that bring these from a directory of this computer to one of the board."""
     return [{"dest": f"{destination}/{n}", "content": Path(source, n).read_text()} for n in names]
 
 
-def permissions(tmpfiles_text, found):
+def permissions(tmpfiles_text: str, found: Table) -> list[Table]:
     """Return the owners and modes that a file of tmpfiles.d(5) gives to the paths that exist."""
     rows = [line.split() for line in tmpfiles_text.splitlines() if line[:1].isalpha()]
     return [
@@ -52,16 +88,16 @@ def permissions(tmpfiles_text, found):
     ]
 
 
-def without_content(files, found):
+def without_content(files: Iterable[Table], found: Table) -> list[Table]:
     """Return those of these files that exist, so that only their owners and modes are compared."""
     return [
         {k: one[k] for k in ("dest", "mode") if k in one} for one in files if one["dest"] in found
     ]
 
 
-def differing_units(wanted, found):
+def differing_units(wanted: Iterable[Table], found: Table) -> list[Table]:
     """Return the units that differ, each with a `text`. One that `is_on` is enabled and runs."""
-    differing = []
+    differing: list[Table] = []
     for unit in wanted:
         state = found[unit["name"]]
         is_enabled, activity = state["UnitFileState"] == "enabled", state["ActiveState"]
@@ -76,7 +112,7 @@ def differing_units(wanted, found):
     return differing
 
 
-def has_members(settings, tables_text):
+def has_members(settings: Table, tables_text: str) -> bool:
     """Return whether a parsed raftpi.toml has just these [[member]] tables."""
     return settings.get("member") == tomllib.loads(tables_text).get("member")
 
@@ -84,9 +120,10 @@ def has_members(settings, tables_text):
 class FilterModule:
     """The class that Ansible looks for."""
 
-    def filters(self):
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Return the filters by name."""
         return {
+            "raftpi_difference_texts": difference_texts,
             "raftpi_differing_files": differing_files,
             "raftpi_copies": copies,
             "raftpi_without_content": without_content,
