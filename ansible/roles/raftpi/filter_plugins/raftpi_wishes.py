@@ -5,17 +5,26 @@ The keys are those of raftpi/one_board/wishes.py.
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
 
+# A mapping from Ansible, or from the JSON of survey.py.
+Table = Mapping[str, Any]
 WISH_KEY = re.compile(r"one-board/([^/]+)/wish")
 
 
-def knows_wishes(surveys):
+def knows_wishes(surveys: Table) -> bool:
     """Return whether one of these boards obeys stops. If none does, no stop can be lost."""
     return any(survey["wishes"]["are_known"] for survey in surveys.values())
 
 
-def wish_errors(entries, surveys, results, release, is_forced=False):
+def wish_errors(
+    entries: Table | None,
+    surveys: Table,
+    results: Iterable[Table],
+    release: str,
+    is_forced: bool = False,
+) -> list[str]:
     """Return a sentence for each reason why such a release must not be installed.
 
     `entries` are those of the inventory, `surveys` are by host, and `results` are those of
@@ -45,7 +54,7 @@ def wish_errors(entries, surveys, results, release, is_forced=False):
     return errors
 
 
-def _prefer_errors(entries, surveys, release):
+def _prefer_errors(entries: Table, surveys: Table, release: str) -> list[str]:
     wanted = [
         name for name, entry in entries.items() if isinstance(entry, Mapping) and "prefer" in entry
     ]
@@ -54,7 +63,7 @@ def _prefer_errors(entries, surveys, release):
         "run `make boards` with the present release first"
         for name in wanted
     ]
-    hosts_by_name = {}
+    hosts_by_name: dict[str, list[str]] = {}
     for host, survey in surveys.items():
         for name in survey["wishes"]["preferring"]:
             if name not in wanted:
@@ -67,7 +76,7 @@ def _prefer_errors(entries, surveys, release):
     return errors
 
 
-def _stopped_names(output):
+def _stopped_names(output: str) -> list[str]:
     names = []
     for entry in json.loads(output)["entries"]:
         found = WISH_KEY.fullmatch(entry["key"] or "")
@@ -76,7 +85,7 @@ def _stopped_names(output):
     return names
 
 
-def _is_started(value):
+def _is_started(value: Any) -> bool:
     """Return whether a wish allows the entry. For a holder too, an unreadable one is a stop."""
     try:
         return json.loads(value)["is_stopped"] is False
@@ -87,6 +96,6 @@ def _is_started(value):
 class FilterModule:
     """The class that Ansible looks for."""
 
-    def filters(self):
+    def filters(self) -> dict[str, Callable[..., object]]:
         """Return the filters by name."""
         return {"raftpi_knows_wishes": knows_wishes, "raftpi_wish_errors": wish_errors}
