@@ -9,7 +9,7 @@ from raftpi.one_board.holders import Holders, Holding
 from raftpi.one_board.location_texts import explanations, sentence
 from raftpi.one_board.locations import Boards, Evidence, Location, State, is_late, locate
 
-# The time of a lock also grows by a renewal that was already under way, or by a new leader.
+# One renewal proves nothing: it may have been under way, and a new leader looks like one too.
 RENEWAL_COUNT = 2
 # For the milliseconds of a lease, and the drift between the two clocks.
 ROUNDING_US = 100_000
@@ -148,8 +148,9 @@ class LocationTracker:
             last = _LastRun(location.board, now_us - boards.answering.get(location.board, 0))
         elif location.state is State.RENEWED:
             last = _LastRun(location.board, renewed_us)
-        elif location.state is State.NOT_RENEWED and last.until_us and renewed_us:
-            last = last._replace(until_us=min(last.until_us, renewed_us))
+        elif location.state is State.NOT_RENEWED:
+            if last.until_us is not None and renewed_us is not None:
+                last = last._replace(until_us=min(last.until_us, renewed_us))
         elif location.state in (State.UNKNOWN, State.NO_MAJORITY_SEEN):
             last = last._replace(until_us=None)  # it may go on running, unseen
         self._last_runs[name] = last

@@ -269,11 +269,13 @@ def without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(live_data, name, 0)
 
 
-def test_the_services_are_only_for_tokens_that_may_read_them(tmp_path: Path) -> None:
+def test_the_services_are_only_for_tokens_that_may_read_them(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("raftpi.web.live_services.PERIOD_S", 0)
+
     async def scenario() -> None:
         gateway = filled(tmp_path)
-        gateway.client.holders = Holders({}, frozenset(["boiler"]), 0)
         early = {user: await gateway.ask(user, "GET /v1/events") for user in USERS}
+        gateway.client.holders = Holders({}, frozenset(["boiler"]), 0)
         await settle()
         gateway.cluster.publish_healthy()
         late = {user: await gateway.ask(user, "GET /v1/events") for user in USERS}
