@@ -1,7 +1,7 @@
 """Measure how soon the playground starts in Chromium, and how smoothly it runs.
 
     make playground browser-environment
-    python -m bench.playground [OTHER_SITE]
+    .venv/bin/python -m bench.playground [OTHER_SITE]
 
 OTHER_SITE is dist/playground of another tree. The sites are then visited in turn, and the table has
 the ratios of their medians. The computer must have no other work.

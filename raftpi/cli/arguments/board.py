@@ -90,7 +90,7 @@ def add_one_board(commands: Commands) -> None:
     def wish(name: str, text: str, words: str) -> Parser:
         example = f"raftpi one-board {name} {words}"
         parser = command(actions, name, text, example, f"raftpi.cli.commands.control:{name}")
-        parser.add_argument("name", metavar="NAME", help="an entry of raftpi_one_board")
+        parser.add_argument("name", metavar="NAME", help="a service or job of raftpi_one_board")
         parser.add_argument(
             "--wait",
             type=seconds,
@@ -104,7 +104,9 @@ def add_one_board(commands: Commands) -> None:
     wish("start", "end a stop, and the pauses after failures", "heater")
     move = wish("move", "move a service to a standby", "mosquitto pi1")
     move.add_argument("board", metavar="BOARD", help="the name of that board")
-    apply = action("apply", "install the entries of a file on this board", "one-board.toml")
+    apply = action(
+        "apply", "install the services and jobs of a file on this board", "one-board.toml"
+    )
     apply.add_argument(
         "file", metavar="FILE", nargs="?", help="default: /etc/raftpi/one-board.toml"
     )
@@ -114,20 +116,23 @@ def add_one_board(commands: Commands) -> None:
         help="guards: start nothing yet. standbys: do not restart what runs on this board yet",
     )
     apply.add_argument(
-        "--drop", action="store_true", help="stop and disable entries that FILE no longer has"
+        "--drop", action="store_true", help="stop and disable what FILE no longer has"
     )
     apply.add_argument("--dry-run", action="store_true", help="only print what would be done")
     apply.add_argument("--json", action="store_true", help="print the changes and warnings as JSON")
     text = "end the pauses after failures, and wait until each service works or has failed"
     add_board_config(action("verify", text, module="holder"))
-    action("remove", "stop, disable and drop all entries on this board")
+    action("remove", "stop, disable and drop all services and jobs on this board")
     for parser in (
         action("trigger", "run a job now", "photo-backup", "holder"),
         action(
-            "run", "hold an entry, or wait for it (started by systemd)", "name-server", "holder"
+            "run",
+            "hold a service or job, or wait for it (started by systemd)",
+            "name-server",
+            "holder",
         ),
     ):
-        parser.add_argument("name", metavar="NAME", help="an entry of one-board.toml")
+        parser.add_argument("name", metavar="NAME", help="a service or job of one-board.toml")
         add_board_config(parser)
 
 

@@ -112,7 +112,7 @@ def add_bounds(parser: Parser) -> None:
         default=[],
         type=whole,
         metavar="N",
-        help="a late revision or lock token of the lost cluster; all new ones are far above it",
+        help="a late revision or fencing token of the lost cluster; all new ones are far above it",
     )
     parser.add_argument(
         "--longest-ttl",

@@ -52,7 +52,7 @@ A variable under `vars` applies to all boards. One under a board applies only th
 the whole value from `vars`. `ansible_host` is the address or name of a board for SSH, and \
 `ansible_user` is your user there. Ansible's other variables and your own are allowed too.
 
-`make boards` finds two kinds of mistakes:
+`make boards` finds three kinds of mistakes:
 
 - For an unknown name that begins with `raftpi_`, or a value of the wrong type, it stops before it \
 installs anything.
