@@ -49,6 +49,7 @@ def read_settings(path: Path) -> Settings:
         if name.endswith("url") and value and not _is_url(value):
             raise ConfigurationError(
                 f"{path}: {name} must be like https://HOST/PATH, in ASCII and without spaces. "
+                "In a password, write %23 for #, %2F for / and %3F for ?. "
                 "Other URLs need `apprise` as the command: see docs/MONITORING.md"
             )
     if document.get("url") and document.get("command"):

@@ -52,6 +52,7 @@ def test_failures_are_named_without_the_secret(tmp_path, monkeypatch):
         ('command = ["SECRET"]', "must be text"),
         ('url = "localhost/SECRET"', "must be like"),
         ('url = "http://localhost:SECRET"', "must be like"),
+        ('url = "http://anna:SECRET#1@localhost"', "write %23 for #"),
         ('heartbeat_url = "http://localhost/SECRET x"', "must be like"),
     ],
 )
