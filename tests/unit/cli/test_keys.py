@@ -4,6 +4,7 @@ import json
 import os
 import re
 import stat
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from raftpi.transport.keys import (
     write_key,
     write_trust,
 )
+from tests.project.docs.blocks import blocks
 from tests.unit.cli.conftest import Run
 
 # The configuration of a new user: network addresses, but no keys yet.
@@ -446,3 +448,42 @@ def test_the_next_key_has_the_owner_of_the_present_one(run: Run, node_key: Path)
     code, _, err = run("keys", "new", str(node_key.parent / "none.key"), "--next")
     assert code == 16
     assert "no such key" in err
+
+
+# --- the manual -----------------------------------------------------------------------------
+
+
+def delete_tables(path, name):
+    """Delete the tables with this name from a trusted.toml, as a user does in an editor."""
+    tables = re.split(r"(?m)^(?=\[\[)", path.read_text())
+    path.write_text("".join(table for table in tables if f'name = "{name}"' not in table))
+
+
+@pytest.mark.parametrize("name", ["pi2", "pi4"])
+def test_the_steps_for_a_new_card_bring_no_removed_key_back(run, target, config, monkeypatch, name):
+    made(run, target, config, "--admin", "anna", "--admin", "ben")
+    etc = target / "pi1"
+    delete_tables(etc / "trusted.toml", "anna")
+    members = CONFIG
+    if name == "pi4":
+        members += (
+            '[[member]]\nid = 4\nname = "pi4"\npeer = "tcp://10.66.0.14:7101"\n'
+            'client = "tcp://10.66.0.14:7201"\nstatus = "tcp://10.66.0.14:7301"\n'
+        )
+    (etc / "raftpi.toml").write_text(members)
+    steps = blocks("docs/WITHOUT_ANSIBLE.md", "sh", "new-keys")
+    copy, make = [step.replace("/etc/raftpi", str(etc)) for step in steps]
+    monkeypatch.chdir(target.parent)
+
+    subprocess.run(["sh", "-ec", copy], check=True)
+    delete_tables(Path("new-keys/trusted.toml"), name)
+    assert run(*make.split()[1:])[0] == 0
+
+    before = read_trust(etc / "trusted.toml")
+    after = read_trust(Path("new-keys/trusted.toml"))
+    kept = {key.public for key in (*before.nodes, *before.clients) if key.name != name}
+    card = Path("new-keys", name)
+    new = {read_key(path, group_may_read=True).public for path in card.rglob("*.key")}
+    assert len(new) == 2
+    assert {key.public for key in (*after.nodes, *after.clients)} == kept | new
+    assert {client.name for client in after.clients} == {"pi1", "pi2", "pi3", "ben", name}
