@@ -46,6 +46,11 @@ def is_all_well(laptop: Laptop) -> bool:
     return check.returncode == 0 or bool(re.fullmatch(ONLY_ELECTIONS, check.stdout))
 
 
+def assert_all_is_well(shown: str) -> None:
+    """Check the verdict at the end of `make boards`, with the exception of `is_all_well`."""
+    assert "The cluster is healthy" in shown or re.search(rf"{ONLY_ELECTIONS}\Z", shown), shown
+
+
 def check_out(laptop: Laptop, commit: str) -> None:
     """Let the clone have an earlier release, and `git pull` bring today's code."""
     archive = ["git", "archive", commit]

@@ -20,6 +20,7 @@ from tests.deployment.boards.household import (
     new_household,
 )
 from tests.deployment.boards.one_board import BROKER_TASKS, MOVE_LIMIT_S, PAGE, use_repository
+from tests.deployment.boards.second_week import assert_all_is_well
 from tests.deployment.boards.services import is_active, journal
 from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
@@ -93,7 +94,7 @@ def standbys(household: Household) -> None:
 def install(household: Household, tasks: str) -> None:
     (household.laptop.clone / "ansible/own.yml").write_text(tasks)
     shown = household.laptop.run("make boards")
-    assert "The cluster is healthy" in shown, shown
+    assert_all_is_well(shown)
     assert "stays stopped" not in shown, shown
 
 
