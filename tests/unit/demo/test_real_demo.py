@@ -220,9 +220,19 @@ class Terminal:
                     os.read(self.master, 65536)
 
 
-@pytest.mark.parametrize("keys", ["q", "\x03", "/abc\x03"])
-def test_on_a_terminal_q_and_control_c_end_the_demo(home: Path, keys: str) -> None:
+@pytest.fixture
+def terminal(home: Path) -> Iterator[Terminal]:
+    """Yield a running demo. If a test fails, it would otherwise slow down all later ones."""
     terminal = Terminal(home)
+    yield terminal
+    with contextlib.suppress(ChildProcessError):  # the test has seen its end
+        if os.waitpid(terminal.pid, os.WNOHANG) == (0, 0):
+            os.kill(terminal.pid, signal.SIGKILL)
+            os.waitpid(terminal.pid, 0)
+
+
+@pytest.mark.parametrize("keys", ["q", "\x03", "/abc\x03"])
+def test_on_a_terminal_q_and_control_c_end_the_demo(terminal: Terminal, keys: str) -> None:
     terminal.until("leads term")
     if keys == "q":
         terminal.press("SET mode eco\r\r")  # an empty line leaves the prompt
@@ -232,8 +242,7 @@ def test_on_a_terminal_q_and_control_c_end_the_demo(home: Path, keys: str) -> No
     os.close(terminal.master)
 
 
-def test_the_demo_ends_if_its_terminal_is_closed(home: Path) -> None:
-    terminal = Terminal(home)
+def test_the_demo_ends_if_its_terminal_is_closed(terminal: Terminal) -> None:
     terminal.until("leads term")
     os.close(terminal.master)
     deadline_s = time.monotonic() + 20
