@@ -202,7 +202,8 @@ def test_the_job_runs_at_its_times_and_by_hand() -> None:
         other = next_lamp_caller()
         assert other != last
         count = len(lamp_callers())
-        other.run("sh", "-ec", RUN_THE_JOB)
+        # The trigger is refused until the run that has just called the lamp has ended.
+        wait_until(lambda: other.attempt("sh", "-ec", RUN_THE_JOB).returncode == 0, "it is due")
         # Much less than a minute, after which it would run anyway.
         wait_until(lambda: len(lamp_callers()) > count, "the job runs by hand", 30, poll_s=1)
         assert other.name in other.run("raftpi", "get", "one-board/lights-off")
