@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 
 from raftpi.config.file import load_config
-from tests.deployment.gpio.three_nodes import LEDS, configuration, led_command, restart_s
+from tests.deployment.gpio.emulated_pi import console
+from tests.deployment.gpio.three_nodes import LEDS, ThreeNodes, configuration, led_command, restart_s
 
 
 @pytest.mark.parametrize("board", sorted(LEDS))
@@ -28,3 +29,14 @@ def test_the_command_of_the_led_service_is_found_in_its_unit() -> None:
 
 def test_the_restart_delay_of_the_led_service_is_found_in_its_unit() -> None:
     assert 0 < restart_s() <= 1
+
+
+@pytest.mark.parametrize("cut", range(18, 28))
+def test_an_answer_is_read_when_it_is_complete(cut, tmp_path, monkeypatch):
+    answer = "control: exit code 0 for 1.\n"
+    first_reads = iter([answer[:cut]] * 2)
+    monkeypatch.setattr(console, "text", lambda: next(first_reads, answer))
+    monkeypatch.setattr(console, "type_line", lambda line: None)
+    nodes = ThreeNodes(tmp_path)
+    nodes.execute("start-node", 2)
+    assert nodes.daemons == {2}

@@ -60,8 +60,9 @@ class ThreeNodes:
         Raises AssertionError if it failed, and WaitTimeout if there is no answer.
         """
         number = self.send(verb, board)
-        console.wait_for(f"control: {number} done with ", answer_limit_s)
-        done = re.search(rf"control: {number} done with (\d+)", console.text())
+        # The console grows by single characters, so this waits for the end of the answer.
+        console.wait_for(f" for {number}.", answer_limit_s)
+        done = re.search(rf"control: exit code (\d+) for {number}\.", console.text())
         assert done is not None
         assert done[1] == "0", f"`{verb} {board}` failed; the console:\n{console.text()[-3000:]}"
         if verb == "start-node":

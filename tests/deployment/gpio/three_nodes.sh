@@ -1,5 +1,5 @@
 # Runs on the emulated Pi as /payload/run, and controls three nodes and their LED services. It reads
-# lines "NUMBER VERB BOARD" from the console, and answers "control: NUMBER done with EXIT_CODE". Like
+# lines "NUMBER VERB BOARD" from the console, and answers "control: exit code CODE for NUMBER.". Like
 # systemd, it restarts an LED service that ends. The tests do not rely on its answers to know what an
 # LED shows: they read that from the chip.
 export PYTHONPATH=/payload PYTHONUNBUFFERED=1 GPIOZERO_PIN_FACTORY=lgpio
@@ -59,5 +59,5 @@ execute() { # $1: the verb, $2: the board
 echo "control: ready"
 while read -r number verb board; do
     execute "$verb" "$board" </dev/null
-    echo "control: $number done with $?"
+    echo "control: exit code $? for $number."
 done
