@@ -175,8 +175,10 @@ class Activation:
         usable_s = self._lock.left_s - reserve_s
         if usable_s <= margin_s:
             return False
-        self._board.timer.set(now_us + in_us(usable_s))
-        return True
+        deadline_us = now_us + in_us(usable_s)
+        self._board.timer.set(deadline_us)
+        # After a pause that time may be over, and the kernel's signal still on its way.
+        return self._board.now_us() < deadline_us
 
     # --- the stop ---------------------------------------------------------------------------
 

@@ -5,7 +5,7 @@ import pytest
 from raftpi.one_board import placement
 from raftpi.one_board.entries import Entry
 from tests.support.soak import soak_size
-from tests.unit.one_board.rig import Rig
+from tests.unit.one_board.rig import Rig, RigBoard
 
 ENTRIES = (
     Entry("broker", "broker.service", address="192.168.1.50", check="true", stop_s=1),
@@ -122,3 +122,24 @@ def test_a_unit_that_ignores_sigterm_is_gone_before_the_next_begins(entry, fault
     rig.until(lambda: rig.serving() not in (None, holder), 40)
     assert not holder.has_anything()
     assert any("killed by its timer" in line for line in rig.lines) == (fault == "pause")
+
+
+@pytest.mark.parametrize("entry", ENTRIES, ids=range(len(ENTRIES)))
+def test_a_holder_that_sets_its_first_timer_too_late_starts_nothing(entry, monkeypatch):
+    """No timer runs during this pause, and the signal of the late one needs a moment."""
+    rig = Rig(entry, "wired").start()
+    set_timer = RigBoard.set
+    paused = []
+
+    def pause_and_set(board, at_us):
+        if not paused:
+            paused.append(board)
+            board.pause(40)
+            rig.until(lambda: not board.machine.is_paused, 60)
+        set_timer(board, at_us)
+
+    monkeypatch.setattr(RigBoard, "set", pause_and_set)
+    rig.until(lambda: paused, 100)
+    rig.run(1)
+    assert rig.serving() not in (None, *paused)
+    assert [board for _, board in rig.starts] == [rig.serving()]
