@@ -6,7 +6,13 @@ import pytest
 
 from raftpi.config.file import load_config
 from tests.deployment.gpio.emulated_pi import console
-from tests.deployment.gpio.three_nodes import LEDS, ThreeNodes, configuration, led_command, restart_s
+from tests.deployment.gpio.three_nodes import (
+    LEDS,
+    ThreeNodes,
+    configuration,
+    led_command,
+    restart_s,
+)
 
 
 @pytest.mark.parametrize("board", sorted(LEDS))
