@@ -61,7 +61,7 @@ class ThreeNodes:
         """
         number = self.send(verb, board)
         # The console grows by single characters, so this waits for the end of the answer.
-        console.wait_for(f" for {number}.", answer_limit_s)
+        console.wait_for(f" for {number}.\n", answer_limit_s)
         done = re.search(rf"control: exit code (\d+) for {number}\.", console.text())
         assert done is not None
         assert done[1] == "0", f"`{verb} {board}` failed; the console:\n{console.text()[-3000:]}"
