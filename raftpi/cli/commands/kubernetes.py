@@ -3,6 +3,7 @@
 import json
 import os
 import sys
+import time
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import print_note
@@ -12,6 +13,7 @@ from raftpi.kubernetes.names import NODE_IDS, Names, Paths
 if TYPE_CHECKING:
     from argparse import Namespace
 
+POLL_S = 0.05
 MAY_MAKE_CLUSTER = ("restore", "recover")
 
 
@@ -31,13 +33,14 @@ def node(arguments: "Namespace") -> int:
 
 
 def web(arguments: "Namespace") -> int:
-    """Wait for the start of this pod's node, and run the gateway."""
+    """Wait until the supervisor has written the configuration, and run the gateway."""
     from raftpi.cli.commands import board
-    from raftpi.kubernetes.gateway import HOSTS_VARIABLE, known_hosts, listen_address, wait_for_node
+    from raftpi.kubernetes.gateway import HOSTS_VARIABLE, known_hosts, listen_address
 
     names, config = Names.from_environment(os.environ), Paths().config
     os.environ[HOSTS_VARIABLE] = json.dumps(known_hosts(names, os.environ))
-    wait_for_node(Paths())
+    while not config.exists():
+        time.sleep(POLL_S)
     arguments.config, arguments.listen = str(config), listen_address(os.environ)
     return board.web(arguments)
 

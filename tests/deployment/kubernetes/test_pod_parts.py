@@ -11,7 +11,7 @@ from raftpi.cli.main import main
 from raftpi.config.file import load_config
 from raftpi.daemon.listeners import open_keyring
 from raftpi.errors import ConfigurationError, KeyProblem, Refused
-from raftpi.kubernetes import gateway, offline
+from raftpi.kubernetes import offline
 from raftpi.kubernetes.decisions import Settings
 from raftpi.kubernetes.files import Files
 from raftpi.kubernetes.gateway import known_hosts, listen_address
@@ -206,25 +206,6 @@ def test_the_environment_cannot_allow_a_second_founding(paths, fake_api, monkeyp
     monkeypatch.setenv("RAFTPI_CLUSTER_INITIAL_STATE", "new")
     with pytest.raises(ConfigurationError, match="RAFTPI_CLUSTER_INITIAL_STATE"):
         Supervisor(NAMES, paths, 2, fake_api.client(), None)
-
-
-@pytest.mark.parametrize(("daemon_s", "start_s"), [(11, 11), (1000, 13)])
-def test_the_gateway_lets_the_daemon_start_first(daemon_s, start_s, paths, monkeypatch):
-    paths.runtime.mkdir(parents=True, exist_ok=True)
-    now_us = 0
-
-    def sleep(time_s):
-        nonlocal now_us
-        now_us += round(time_s * 1e6)
-        if now_us >= 10e6:
-            paths.config.touch()
-        if now_us >= daemon_s * 1e6:
-            (paths.runtime / "client.sock").touch()
-
-    monkeypatch.setattr(gateway, "time", Mock(sleep=sleep))
-    monkeypatch.setattr(gateway, "clock", Mock(now_us=lambda: now_us))
-    gateway.wait_for_node(paths)
-    assert now_us == start_s * 1e6
 
 
 def test_an_eighth_pod_says_why_it_cannot_run():
