@@ -36,14 +36,14 @@ Run COMMAND unless it has succeeded on any board since the last time of
 --calendar. Start this on every board, from a timer or cron: at that time, and
 now and then in between, for a run that was missed or has failed.
 
-While COMMAND runs, one call on each board waits, and takes over if it fails.
+While COMMAND runs, all other calls wait, and one takes over if it fails.
 There are three attempts for each time, the last usually in a call after ten
 minutes. A board that has not tried is preferred. COMMAND is ended as with
 `raftpi lock`.
 
 exit codes: that of COMMAND; 0 also if it has run already or is stopped, 1 also
-if no attempt is left or another call makes it, 3 or 4 no majority, 5 the lock
-was lost"""
+if no attempt is left for this board now, 3 or 4 no majority, 5 the lock was
+lost"""
 ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
 
 

@@ -5,10 +5,11 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi.cli.connection import connect, find
+from raftpi.cli.connection import connect
 from raftpi.cli.guard.guard_processes import CANNOT_RUN
 from raftpi.cli.guard.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import columns, print_json, print_line, print_note, shown, shown_lock_pause
@@ -93,7 +94,6 @@ def _run_with_lock(arguments: "Namespace", guard: Guard) -> int:
 
 def _run_once(arguments: "Namespace", guard: Guard) -> int:
     from raftpi.one_board import PREFIX, calendar, job
-    from raftpi.one_board.waiting_place import WaitingPlace
 
     job.new_run(arguments.calendar)  # refuses a wrong one
     if misreading := calendar.misreading(arguments.calendar):
@@ -102,30 +102,20 @@ def _run_once(arguments: "Namespace", guard: Guard) -> int:
     board = socket.gethostname()
     with connect(arguments) as client:
         held = client.lock(PREFIX + arguments.name, arguments.ttl, value=board)
-        place = WaitingPlace(find(arguments).endpoints, arguments.name)
-
-        def attempt() -> int:
-            place.leave()
-            return _run_program(held, arguments.program, guard)
-
-        try:
-            result = job.run_if_due(
-                client, held, arguments.calendar, board, attempt, may_wait=place.take
-            )
-        finally:
-            place.leave()
+        attempt = partial(_run_program, held, arguments.program, guard)
+        result = job.run_if_due(client, held, arguments.calendar, board, attempt)
     if not isinstance(result, job.Skipped):
         return result
+    if result is job.Skipped.LEFT_TO_ANOTHER_BOARD:
+        # A script may go on after 0, so that must not stand for a job that is still to succeed.
+        raise Refused(f"{arguments.name} has failed here, so another board may try first")
     notes = {
         job.Skipped.DONE: f"has run already; see `raftpi get {held.name_text}`",
         job.Skipped.STOPPED: f"is stopped until `raftpi one-board start {arguments.name}`",
-        job.Skipped.ANOTHER_CALL_WAITS: "is running, and another call on this board waits for it",
-        job.Skipped.LEFT_TO_ANOTHER_BOARD: "has failed here, so another board may try first",
     }
     if sys.stderr.isatty():  # cron would send it as a mail
         print_note(f"{arguments.name} {notes[result]}")
-    # A script may go on after 0, so that must not stand for a job that is still to succeed.
-    return 0 if result in (job.Skipped.DONE, job.Skipped.STOPPED) else Refused.exit_code
+    return 0
 
 
 def _waiting_text(name: bytes, holder: str) -> str:

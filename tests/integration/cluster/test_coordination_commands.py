@@ -173,11 +173,12 @@ def test_a_standby_under_systemd_survives_a_reload_and_names_each_holder(
         assert line(standby) == "runs"
 
 
-def test_one_call_waits_behind_a_long_job_and_further_ones_end(start, three):
+def test_all_calls_wait_behind_a_long_job_and_end_with_its_success(start, three, tmp_path):
     need("systemd-analyze", package="systemd")
+    script = f"echo ran; until [ -e {tmp_path}/done ]; do sleep 0.1; done"
 
     def call():
-        return start("once", "--calendar", "06:30,18:30", "long", "sh", "-c", "echo ran; sleep 600")
+        return start("once", "--calendar", "2199-01-01 06:30,18:30", "long", "sh", "-c", script)
 
     def waiting_counts():
         return [state.waiting_count for state in client.locks("one-board/long")]
@@ -185,14 +186,13 @@ def test_one_call_waits_behind_a_long_job_and_further_ones_end(start, three):
     with Client(three.endpoints()) as client:
         first = call()
         assert first.stdout.readline() == "ran\n"
-        assert "write '06,18:30'" in first.stderr.readline()
-        second = call()
-        wait_until(lambda: waiting_counts() == [1])
-        assert call().wait() == 1
+        assert "06,18:30'" in first.stderr.readline()
+        others = [call(), call()]
+        wait_until(lambda: waiting_counts() == [2])
         first.terminate()
-        assert second.stdout.readline() == "ran\n"
-        call()  # the place is free again
-        wait_until(lambda: waiting_counts() == [1])
+        first.wait()
+        (tmp_path / "done").touch()
+        assert sorted((one.wait(), one.stdout.read()) for one in others) == [(0, ""), (0, "ran\n")]
 
 
 def test_of_three_boards_one_runs_a_job(start):

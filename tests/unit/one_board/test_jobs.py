@@ -15,7 +15,6 @@ from raftpi.one_board import calendar, installation, job, problems, units, wishe
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.job import Skipped
 from raftpi.one_board.job_problems import job_problems
-from raftpi.one_board.waiting_place import WaitingPlace
 from raftpi.one_board.warnings import entry_warnings
 from tests.support.programs import need
 
@@ -64,7 +63,7 @@ class Cluster:
     def hold(self, waiting_count=0):
         self.held = [LockState(name=KEY.encode(), revision=1, token=1, waiting_count=waiting_count)]
 
-    def look(self, code=0, board="pi1", times="02:30", meanwhile=None, **options):
+    def look(self, code=0, board="pi1", times="02:30", meanwhile=None):
         def attempt():
             self.runs.append(calendar.local_time(self.now_s)[5:16])
             self.boards.append(board)
@@ -80,7 +79,7 @@ class Cluster:
         lock = Mock(name_text=KEY, acquire=Mock(side_effect=acquire))
         lock.name = KEY.encode()
         self.lock = lock
-        return job.run_if_due(self, lock, times, board, attempt, **options)
+        return job.run_if_due(self, lock, times, board, attempt)
 
     def fail_on(self, boards, minutes, times="02:30"):
         """Let the boards look in this order, at these minutes from now."""
@@ -285,30 +284,6 @@ def test_a_board_that_has_tried_lets_those_that_wait_go_first_but_only_once(clus
     cluster.now_s += 24 * HOUR_S
     assert [cluster.look(7), cluster.lock.acquire.call_count] == [7, 1]
     assert [cluster.look(7), cluster.lock.acquire.call_count] == [7, 2]
-
-
-def test_a_call_gives_up_only_if_it_would_have_to_wait(cluster):
-    assert cluster.look(7, may_wait=lambda: False) == 7
-    cluster.hold()
-    write_count = cluster.write_count
-    assert cluster.look(may_wait=lambda: False) is Skipped.ANOTHER_CALL_WAITS
-    assert cluster.write_count == write_count
-
-
-def test_each_job_of_each_cluster_has_one_waiting_place(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftpi.one_board.waiting_place.PATIENCE_S", 0)
-    name = str(tmp_path)
-    places = [
-        WaitingPlace(["a", "b"], name),
-        WaitingPlace(["b", "a"], name),
-        WaitingPlace(["c"], name),
-        WaitingPlace(["a", "b"], f"{name}2"),
-    ]
-    assert [place.take() for place in places] == [True, False, True, True]
-    for place in places:
-        place.leave()
-    assert places[1].take()
-    places[1].leave()
 
 
 def test_a_stopped_job_writes_nothing_and_is_made_up_after_the_start(cluster):
