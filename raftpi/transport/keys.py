@@ -14,6 +14,7 @@ import pwd
 import re
 import stat
 import tomllib
+from copy import copy
 from dataclasses import field, fields
 from pathlib import Path
 from typing import Any
@@ -495,12 +496,14 @@ class TrustFile:
 
     def reread(self) -> None:
         """Use what is in the file now, if somebody has changed it."""
-        if self.path is not None and self._changes.take():
+        changes = copy(self._changes)  # until the file is read, other threads see the change too
+        if self.path is not None and changes.take():
             try:
                 self.latest, self.problem = read_trust(self.path), ""
             except KeyProblem as error:
-                self._changes.failed(error)
+                changes.failed(error)
                 self.problem = str(error)
+            self._changes = changes
 
     def save(self) -> bool:
         """Write `latest` to the file. Return False if it remains old, because it is not the user's.
@@ -541,11 +544,13 @@ class KeyFile:
 
     def latest(self) -> KeyPair | None:
         """Return the key that has replaced the one that was loaded, or None."""
-        if self._path is not None and self._changes.take():
+        changes = copy(self._changes)  # until the file is read, other threads see the change too
+        if self._path is not None and changes.take():
             try:
                 self._latest = read_key(self._path, group_may_read=True)
             except KeyProblem as error:
-                self._changes.failed(error)
+                changes.failed(error)
+            self._changes = changes
         return self._latest
 
 
