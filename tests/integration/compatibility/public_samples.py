@@ -308,6 +308,18 @@ STATUS_OF_0_5 = replace(
     problems=(ProblemStatus(id="no_holder:heater", reason="nobody holds it", remedy="start it"),),
     change_numbers={"küche": 3, "pi2": 70_000},
 )
+# And for those that release 7891ff25 added.
+STATUS_OF_0_6 = replace(
+    STATUS_OF_0_5,
+    report=replace(
+        STATUS_OF_0_5.report,
+        entries_digest="6a7b",
+        service_names=("dns", "heater"),
+        job_names=("lights",),
+        written_s=1_763_000_000,
+        utc_offsets_s=(-18_000, -14_400),
+    ),
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -353,6 +365,7 @@ STATUSES: dict[str, object] = {
     "every field of 0.3.0": STATUS_OF_0_3,
     "every field of 0.4.0": STATUS_OF_0_4,
     "every field of 0.5.0": STATUS_OF_0_5,
+    "every field of 0.6.0": STATUS_OF_0_6,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(

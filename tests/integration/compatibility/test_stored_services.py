@@ -1,29 +1,36 @@
-"""What 0.5.0 stored for services, jobs and followed files still takes effect.
+"""What 0.5.0 and 0.6.0 stored for services, jobs and followed files still takes effect.
 
-The assertions are in the program of that release.
+The assertions are in the programs of these releases.
 """
 
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from tests.integration.compatibility.versions import TODAY, folder_of, unpack
+from tests.integration.compatibility.versions import ROOT, TODAY, folder_of, unpack
 from tests.support.ports import free_ports
 from tests.support.programs import need
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
-FOLDER = folder_of("2e15bc38")
-PROGRAM = str(FOLDER / "program.py")
+ARCHIVES = {"2e15bc38": "services.zip", "7891ff25": "wishes.zip"}
 ENTER_BOARD = Path(__file__).parent / "own_board" / "enter"
 UNSHARE = ("unshare", "--map-root-user", "--mount", "--net")
 # A zip file keeps no modes.
-MODES = {"followed/lan.conf": 0o640, "board/etc/raftpi/one-board.toml": 0o640}
+MODES = {"lan.conf": 0o640, ".secret.conf.follow": 0o640, "one-board.toml": 0o640}
 
 
 @pytest.fixture
-def stored(tmp_path: Path) -> str:
+def program(commit: str) -> str:
+    """The path of the release's program."""
+    return str(folder_of(commit) / "program.py")
+
+
+@pytest.fixture
+def stored(commit: str, tmp_path: Path) -> str:
     """The folder with the files that the release wrote."""
     need("systemd-analyze", package="systemd")
     need("ip", package="iproute2")
@@ -31,17 +38,32 @@ def stored(tmp_path: Path) -> str:
     if subprocess.run([*UNSHARE, "--time", "true"], check=False).returncode:
         end = pytest.fail if os.environ.get("CI") else pytest.skip
         end("this machine allows no user namespaces, or no time namespaces")
-    unpack(FOLDER / "services.zip", tmp_path, "cluster/*/raftpi.toml")
+    unpack(folder_of(commit) / ARCHIVES[commit], tmp_path, "cluster/*/raftpi.toml")
     for name, mode in MODES.items():
-        (tmp_path / name).chmod(mode)
+        for path in tmp_path.rglob(name):
+            path.chmod(mode)
     return str(tmp_path)
 
 
-def test_jobs_crashes_an_unreported_outage_and_an_owed_reload_take_effect(stored: str) -> None:
+@pytest.mark.parametrize("commit", ["2e15bc38"])
+def test_jobs_crashes_an_unreported_outage_and_an_owed_reload_take_effect(
+    program: str, stored: str
+) -> None:
     [gateway_port] = free_ports(1)
-    TODAY.run(PROGRAM, "--stored", stored, str(gateway_port))
+    TODAY.run(program, "--stored", stored, str(gateway_port))
 
 
-def test_installed_entries_are_applied_without_a_stop_and_removed_completely(stored: str) -> None:
+@pytest.mark.parametrize("commit", ["7891ff25"])
+@pytest.mark.parametrize("part", soak_except(["stops"], ["stops", "moves", "returns"]))
+def test_the_wishes_of_the_owner_take_effect(program: str, stored: str, part: str) -> None:
+    own_processes = (*UNSHARE, "--pid", "--kill-child", "--mount-proc")
+    words = [*own_processes, sys.executable, program, "--stored", stored, part]
+    subprocess.run(words, env=os.environ | {"PYTHONPATH": str(ROOT)}, timeout=600, check=True)
+
+
+@pytest.mark.parametrize("commit", ARCHIVES)
+def test_installed_entries_are_applied_without_a_stop_and_removed_completely(
+    program: str, stored: str
+) -> None:
     on_the_board = (*UNSHARE, "sh", str(ENTER_BOARD), f"{stored}/board")
-    TODAY.run(PROGRAM, "--installed", stored, *on_the_board)
+    TODAY.run(program, "--installed", stored, *on_the_board)
