@@ -70,3 +70,10 @@
       ansible.builtin.debug:
         msg: "The inventory was applied to {{ ansible_play_hosts | join(', ') }}"
       when: ansible_play_hosts != ansible_play_hosts_all and inventory_hostname == ansible_play_hosts[0] and not ansible_check_mode
+
+    # `make boards` skips this tag, because it prints the verdict itself.
+    - name: Print the health of the cluster
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: verdict
+      tags: raftpi_verdict

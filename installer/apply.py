@@ -17,6 +17,7 @@ from installer import (
     yaml_text,
 )
 from installer.board import Board
+from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
 from installer.state import State, Table
 
@@ -92,7 +93,7 @@ def _play(
 ) -> list[State]:
     """Run the playbooks, and return the states after them."""
     print(f"This can take some minutes. Ansible's output goes to {paths.LOG}.")
-    changes = [session.ansible.play(playbook, options) for playbook in playbooks]
+    changes = [session.ansible.play(name, [*options, *WITHOUT_VERDICT]) for name in playbooks]
     if any(changes):
         states = session.ansible.describe([one.board for one in states])
     access.remember_result(states)

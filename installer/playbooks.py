@@ -19,6 +19,7 @@ from installer.state import State, from_description
 from raftpi.errors import UsageError
 
 QUIET = {"RAFTPI_ONLY_FAILURES": "1"}
+WITHOUT_VERDICT = ("--skip-tags", "raftpi_verdict")
 SILENCE_LIMIT_S = 30
 # The user's own, then one that Linux has, then one that macOS has.
 LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
@@ -47,7 +48,7 @@ class Ansible:
     def preview(self, hosts: Sequence[str]) -> list[dict[str, Any]]:
         """Return the diffs of the files that site.yml would change, each with its `host`."""
         with tempfile.NamedTemporaryFile() as diffs:
-            words = ["site.yml", "--check", "--diff", "--limit", ",".join(hosts)]
+            words = ["site.yml", "--check", "--diff", "--limit", ",".join(hosts), *WITHOUT_VERDICT]
             self._run_with_log(words, QUIET | {"RAFTPI_DIFFS": diffs.name})
             return [json.loads(line) for line in diffs]
 

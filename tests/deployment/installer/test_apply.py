@@ -8,6 +8,7 @@ import yaml
 
 from installer import credentials, paths, request
 from installer.apply import apply
+from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
 from tests.deployment.installer.boards import LAPTOP, three
 
@@ -39,7 +40,8 @@ class FakeAnsible:
     def preview(self, _hosts):
         return []
 
-    def play(self, name, _options):
+    def play(self, name, options):
+        assert set(WITHOUT_VERDICT) <= set(options), "the verdict would be printed twice"
         self.calls.append(name)
         before, self.clients = self.clients, self.wanted_clients()
         return before != self.clients

@@ -1,0 +1,14 @@
+---
+# The verdict never changes the exit code. All boards are asked, because any of them may fail to answer.
+- name: Get the health of the cluster
+  ansible.builtin.command: "{{ raftpi_verdict_command }}"
+  register: raftpi_verdict
+  check_mode: false
+  changed_when: false
+  failed_when: false
+  ignore_unreachable: true
+
+- name: Print the health of the cluster
+  ansible.builtin.debug:
+    msg: "{{ ansible_play_hosts | raftpi_verdict_lines(hostvars) }}"
+  run_once: true
