@@ -1,6 +1,6 @@
 """Read from the cluster who holds the lock of each entry, and which entries the owner has stopped.
 
-`read_holders` is a call as `client/core/caller.py` describes them.
+`read_holders` and `read_stopped` are calls as `client/core/caller.py` describes them.
 """
 
 from contextlib import suppress
@@ -46,7 +46,7 @@ def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
     Each of its requests may take `timeout_us`.
     """
     began_us = caller.now_us()
-    keys = yield from list_all(caller, PREFIX, timeout_us)
+    stopped = yield from read_stopped(caller, timeout_us)
     locks = yield from read_locks(caller, PREFIX.encode(), timeout_us)
     holdings = {}
     for lock in locks:
@@ -57,9 +57,14 @@ def read_holders(caller: Caller, timeout_us: int) -> Steps[Holders]:
             lease = yield from describe_lease(caller, lock.lease, None, timeout_us)
         name = printable(lock.name[len(PREFIX) :])
         holdings[name] = Holding(printable(lock.value), lock.token, lease)
-    stopped = frozenset(printable(name.encode()) for name in stopped_names(keys))
     read_us = caller.now_us()
     return Holders(holdings, stopped, read_us, read_us - began_us)
+
+
+def read_stopped(caller: Caller, timeout_us: int) -> Steps[frozenset[str]]:
+    """Return the names that the owner has stopped. Raises Refused, Timeout and Unavailable."""
+    keys = yield from list_all(caller, PREFIX, timeout_us)
+    return frozenset(printable(name.encode()) for name in stopped_names(keys))
 
 
 def printable(data: bytes) -> str:

@@ -15,7 +15,7 @@ from raftpi.one_board.entries import Entry, read_entries
 from raftpi.one_board.failures import FindingKind
 from raftpi.one_board.holders import printable
 from raftpi.one_board.job_problems import job_problems
-from raftpi.one_board.record import read_record, record_path
+from raftpi.one_board.record import cluster_error, read_record, record_path
 from raftpi.one_board.wishes import wishes_in
 from raftpi.system import clock
 
@@ -98,6 +98,10 @@ def _look(client: Client, entries: Sequence[Entry], config: Config) -> Iterator[
         if not entry.calendar and _has_old_holder(config, name):
             reason = f"the holder of {name} on {config.me.name} still has an older release"
             yield Problem(Kind.OLD_HOLDER.id(config.me.name), reason, "run `make boards`")
+        # The cluster has just answered this process, on the same board.
+        if error := cluster_error(config, name):
+            reason = f"the holder of {name} on {config.me.name} cannot reach the cluster ({error})"
+            yield Problem(Kind.HOLDER_CUT_OFF.id(config.me.name), reason, "run `make boards`")
         if wishes.is_stopped:
             if lock is not None:
                 board = printable(lock.value)

@@ -13,12 +13,13 @@ class Record(NamedTuple):
     """Times are those of `clock.now_us`.
 
     `retried_us`: when the holder was last reloaded. `settled_us`: from when on it knows whether
-    the service works.
+    the service works. `cluster_error`: why it cannot use the cluster at present.
     """
 
     retried_us: int
     settled_us: int
     findings: tuple[Finding, ...]
+    cluster_error: str | None = None
 
 
 def record_path(config: Config, name: str) -> Path:
@@ -42,6 +43,13 @@ def read_record(path: Path) -> Record | None:
             Finding(FindingKind(finding["kind"]), finding["reason"], int(finding["until_us"]))
             for finding in values["findings"]
         )
-        return Record(int(values["retried_us"]), int(values["settled_us"]), findings)
+        error = values.get("cluster_error")
+        return Record(int(values["retried_us"]), int(values["settled_us"]), findings, error)
     except (OSError, ValueError, TypeError, KeyError):
         return None
+
+
+def cluster_error(config: Config, name: str) -> str | None:
+    """Return why the running holder of a service cannot use the cluster, if that is so."""
+    record = read_record(record_path(config, name))
+    return None if record is None else record.cluster_error

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 WISH = "wish"
 MOVE = "move"
 RETURNS = "returns"
+STANDBYS = "standbys"
 
 
 class StoppedByOwner(RaftpiError):
@@ -35,6 +36,17 @@ class Move(NamedTuple):
         return json.dumps({"board": self.board, "is_accepted": self.is_accepted})
 
 
+class Standbys(NamedTuple):
+    """The question before a move which standbys are alive. `boards` have answered it."""
+
+    boards: tuple[str, ...] = ()
+    revision: int = 0
+
+    def text(self) -> str:
+        """Return the value of its key."""
+        return json.dumps({"boards": self.boards})
+
+
 class Wishes(NamedTuple):
     """All keys of one entry.
 
@@ -46,6 +58,7 @@ class Wishes(NamedTuple):
     revision: int = 0
     move: Move | None = None
     return_count: int = 0
+    standbys: Standbys | None = None
 
 
 def key_of(name: str, part: str = "") -> str:
@@ -81,6 +94,10 @@ def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
         count = _fields(returns).get("count")
         if isinstance(count, int) and count > 0:
             wishes = wishes._replace(return_count=count)
+    if standbys := found.get(key_of(name, STANDBYS).encode()):
+        boards = _fields(standbys).get("boards")
+        if isinstance(boards, list):
+            wishes = wishes._replace(standbys=Standbys(tuple(map(str, boards)), standbys.revision))
     return wishes
 
 

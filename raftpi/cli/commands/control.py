@@ -5,13 +5,22 @@ from argparse import Namespace
 from raftpi.cli.connection import connect
 from raftpi.cli.output import print_json, print_line, print_note
 from raftpi.client import Client
+from raftpi.errors import Timeout, Unavailable
 from raftpi.one_board.control import Control
 
 
 def stop(arguments: Namespace) -> int:
     """Stop an entry on all boards."""
-    with connect(arguments) as client:
-        _control(client, arguments).stop()
+    control = None
+    try:
+        with connect(arguments) as client:
+            control = _control(client, arguments)
+            control.stop()
+    except (Timeout, Unavailable) as error:
+        if control is None or not control.is_stop_stored:
+            # Without a majority the service ends by itself, which looks like a success.
+            error.args = (f"the stop is not confirmed, so {arguments.name} may run again: {error}",)
+        raise
     return 0
 
 

@@ -46,7 +46,7 @@ def apply(arguments: Namespace) -> int:
     ]
     if arguments.until != "guards":
         may_move = arguments.until is None
-        steps.append(installation.start_changes(entries, board, timing_name, may_move=may_move))
+        steps.append(installation.start_changes(entries, config, may_move=may_move))
     changes = []
     for change in chain(*steps):
         changes.append({"kind": change.kind, "text": change.text})

@@ -159,13 +159,17 @@ def test_the_owner_moves_stops_and_starts_it(boards):
     boards.add_standby(2)
     boards.add_standby(3)
 
-    assert raftpi("one-board", "move", "dns", "pi3") == (0, "dns has moved to pi3\n")
+    code, said = raftpi("one-board", "move", "dns", "pi3")
+    assert (code, said.partition(".")[0]) == (0, "pi3 now holds the lock of dns")
     assert boards.owner() == 3
     assert "runs here" not in boards.holder_log(2), "it was first in the queue"
 
     assert raftpi("one-board", "stop", "dns")[0] == 0
     assert boards.owner() is None
     assert "dns is stopped by the owner" in raftpi("status")[1]
+    assert "dns is stopped by the owner" in raftpi("status", "--check")[1]
+    assert '"stopped": ["dns"]' in raftpi("status", "--json")[1]
 
-    said = raftpi("one-board", "start", "dns")
-    assert said == (0, f"dns has started on pi{boards.owner()}\n")
+    code, said = raftpi("one-board", "start", "dns")
+    assert (code, said.partition(".")[0]) == (0, f"pi{boards.owner()} now holds the lock of dns")
+    assert '"stopped": []' in raftpi("status", "--json")[1]
