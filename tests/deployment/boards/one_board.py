@@ -48,9 +48,9 @@ def use_repository(board):
 class Observer:
     """Reads /proc of this machine. `history` has the boards that each thing was on, in turn."""
 
-    def __init__(self, boards, address):
+    def __init__(self, boards, address, programs=("mosquitto", "heat")):
         self.boards, self.address = boards, address
-        self.history = {"mosquitto": [], "heat": [], address: []}
+        self.history = {name: [] for name in (*programs, address)}
         self.doubles = []
 
     def look(self):

@@ -17,6 +17,7 @@ from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.conftest import CLUSTER
 from tests.deployment.boards.deployment import Deployment
 from tests.deployment.boards.household import addresses_of
+from tests.deployment.boards.in_use import CUT_OFF
 from tests.deployment.boards.owner import Owner
 from tests.support.waiting import wait_until
 
@@ -40,15 +41,19 @@ def owner(
             home_network.enable_network_manager(board)
             home_network.cut_power(board)
         bench.power(bench.boards())
-        yield Owner(cluster, directory)
+        owner = Owner(cluster, directory)
+        owner.add_use()
+        with owner.use.watching():
+            yield owner
 
 
 def assert_settled(owner: Owner) -> None:
     """Each board has the address of the inventory and no other, and still knows its router."""
     owner.wait_until_healthy()
+    owner.check_use()
     for number, address in owner.addresses.items():
         board = owner.cluster.board(number)
-        assert addresses_of(board) == {address}
+        assert addresses_of(board) - {owner.use.observer.address} == {address}
         shown = board.run("nmcli", "-g", "IP4.GATEWAY,IP4.DNS", "device", "show", "eth0")
         assert shown.split() == [layout.HOST_ADDRESS] * 2, board.name
 
@@ -65,6 +70,7 @@ def test_new_boards_get_static_addresses(owner: Owner) -> None:
     owner.play("site.yml")
     owner.deployment.copy_public_keys(owner.cluster.board(1))
     owner.wait_until_healthy()
+    owner.check_use()
     assert owner.play("site.yml").changes == []
 
 
@@ -97,7 +103,8 @@ def test_check_mode_names_a_new_address_and_does_not_set_it(owner: Owner) -> Non
     move(owner, 3, "10.77.0.103")
     changes = owner.play("readdress.yml", "--check").changes
     assert any("static address" in change and "pi3" in change for change in changes), changes
-    assert addresses_of(owner.cluster.board(3)) == {layout.board_address(3)}
+    addresses = addresses_of(owner.cluster.board(3)) - {owner.use.observer.address}
+    assert addresses == {layout.board_address(3)}
 
 
 def test_the_leader_gets_another_address(owner: Owner) -> None:
@@ -129,6 +136,9 @@ def test_the_addresses_survive_a_power_cut(owner: Owner) -> None:
         home_network.cut_power(board)
     for board in boards:
         board.power_on()
+    for board in boards:
+        board.wait_until_up()
+    owner.use.expect_boot()
     assert_settled(owner)
 
 
@@ -170,6 +180,7 @@ def test_the_kept_route_of_a_cable_blocks_wifi_without_the_kernel_settings(owner
     network.plug(1)
     assert not can_log_in
     owner.wait_until_healthy()
+    owner.check_use(may_have=CUT_OFF)
 
 
 @pytest.mark.parametrize("timing", ["wifi", "wired"])
@@ -182,6 +193,7 @@ def test_the_playbook_changes_the_timing(owner: Owner, timing: str) -> None:
     writing.assert_no_write_lost()
     owner.wait_until_healthy()
     assert [node["timing"] for node in owner.nodes().values()] == [timing] * 3
+    owner.check_use()
 
 
 @pytest.mark.parametrize("number", [1, 2], ids=["with wifi", "cable only"])

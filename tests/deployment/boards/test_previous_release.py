@@ -2,6 +2,7 @@
 
 import json
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -32,12 +33,15 @@ with Client(key=sys.argv[1]) as client, client.lease(10) as lease:
 
 
 @pytest.fixture
-def owner(bench: Bench, tmp_path: Path) -> Owner:
+def owner(bench: Bench, tmp_path: Path) -> Iterator[Owner]:
     """Install the previous release on the new boards."""
     cluster = BoardCluster(bench, Deployment(bench, tmp_path), tmp_path)
     owner = Owner(cluster, tmp_path, RELEASES[-1])
-    owner.install_old_release()
-    return owner
+    owner.add_use()
+    with owner.use.watching():
+        owner.install_old_release()
+        owner.check_use()
+        yield owner
 
 
 def old_program(owner: Owner) -> list[str]:
@@ -70,7 +74,7 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
     owner.write_inventory()
 
     def stored() -> tuple[Any, Any]:
-        return ask(owner, "list", "kept/")["entries"], ask(owner, "locks")["locks"]
+        return ask(owner, "list", "kept/")["entries"], ask(owner, "locks", "heater")["locks"]
 
     with running(old_program(owner), tmp_path / "program.log"), owner.cluster.writing() as writing:
         wait_until(lambda: any(lock["token"] for lock in stored()[1]), "the lock is held", LIMIT_S)
@@ -78,7 +82,12 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         leased, plain = before[0]
         assert (leased["value"], plain["value"]) == ("2", "1")
 
+        places = owner.use.observer.history["mosquitto"]
+        owner.deployment.raftpi("one-board", "move", "mosquitto", "pi2")
+        wait_until(lambda: places[-1].name == "pi2", "the broker has moved")
+        count = len(places)
         owner.play("upgrade.yml", "--limit", "pi1")
+        owner.check_use()
         assert versions(owner) == [new, old, old]
         assert f"some run raftpi {old}" in doctor(owner, 1)
         assert f"some run raftpi {new}" in doctor(owner, 2)
@@ -87,10 +96,15 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         assert versions(owner) == [new] * 3
         assert "some run raftpi" not in doctor(owner, 1)
         assert stored() == before
+        owner.check_use()
+        assert len(places) <= count + 1
+        fence = places[-1].run("systemctl", "show", "-pExecStop", "raftpi-fence@mosquitto")
+        assert "--job-mode=ignore-dependencies" in fence
 
         owner.play("upgrade.yml", "-e", f"raftpi_wheel={owner.old_wheel}")
         assert versions(owner) == [old] * 3
         assert stored() == before
+        owner.check_use()
         writing.wait_for_progress()
     assert writing.record().failed() == []
     writing.assert_no_write_lost()
