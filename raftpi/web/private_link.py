@@ -7,7 +7,9 @@ The secret is the first part of every path. A cookie would not do: browsers send
 import hmac
 import os
 import secrets
+import struct
 from contextlib import suppress
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import NamedTuple
 
@@ -52,7 +54,7 @@ class PrivateLink:
         if not hmac.compare_digest(path[: len(self.path)], self.path.encode()):
             return PlainTextResponse("Open the whole link that `make show` prints.\n", 404)
         # Every user can read the link in the arguments of a browser that was started with it.
-        if not _is_own_connection(scope["client"][1], scope["server"][1]):
+        if not _is_own_connection(scope["client"], scope["server"]):
             return PlainTextResponse("Only the user who runs `make show` may open this.\n", 403)
         return None
 
@@ -65,38 +67,63 @@ def _own_users() -> set[int]:
     return users
 
 
+class _End(NamedTuple):
+    address: IPv4Address | IPv6Address
+    port: int
+
+
 class _Socket(NamedTuple):
-    local_port: int
-    remote_port: int
+    local: _End
+    remote: _End
     is_established: bool
     is_own: bool
 
 
-def _is_own_connection(client_port: int, server_port: int) -> bool:
+def _is_own_connection(client: tuple[str, int] | None, server: tuple[str, int]) -> bool:
     """Return False if the client is another user, or has gone. Only Linux tells that."""
+    if client is None:
+        return False
+    # The ports are not enough: each address of 127.0.0.0/8 has all of them.
+    client_end = _end(*client)
+    server_end = _end(*server)
     for _ in range(READ_COUNT):
-        sockets = _sockets()
+        try:
+            sockets = _sockets()
+        except OSError:  # for example, too many open files
+            return False
         if not sockets:
             return True
-        if clients := [found for found in sockets if found[:2] == (client_port, server_port)]:
+        if matches := [found for found in sockets if found[:2] == (client_end, server_end)]:
             # A socket that was closed counts as root's.
-            return all(client.is_established and client.is_own for client in clients)
+            return all(found.is_established and found.is_own for found in matches)
     # The client has reset the connection, or is a browser of Windows, outside the kernel of WSL.
-    is_open = _Socket(server_port, client_port, is_established=True, is_own=True) in sockets
+    is_open = _Socket(server_end, client_end, is_established=True, is_own=True) in sockets
     return is_open and "microsoft" in os.uname().release.lower()
 
 
 def _sockets() -> list[_Socket]:
+    """Return the rows of the tables that this system offers. Raises OSError."""
     own_users = _own_users()
     sockets = []
     for table in SOCKET_TABLES:
-        with suppress(OSError):
+        with suppress(FileNotFoundError, PermissionError):
             for line in table.read_text(encoding="ascii").splitlines()[1:]:
                 _, local, remote, state, _, _, _, uid, *_ = line.split()
                 is_own = int(uid) in own_users
-                sockets.append(_Socket(_port(local), _port(remote), state == _ESTABLISHED, is_own))
+                is_established = state == _ESTABLISHED
+                sockets.append(_Socket(_parsed(local), _parsed(remote), is_established, is_own))
     return sockets
 
 
-def _port(address: str) -> int:
-    return int(address.rpartition(":")[2], 16)
+def _parsed(text: str) -> _End:
+    """Read an end in a table. Its address has words of 32 bits in the processor's byte order."""
+    address, _, port = text.partition(":")
+    words = struct.iter_unpack(">I", bytes.fromhex(address))
+    return _end(b"".join(struct.pack("=I", *word) for word in words), int(port, 16))
+
+
+def _end(host: str | bytes, port: int) -> _End:
+    address = ip_address(host)
+    if isinstance(address, IPv6Address) and address.ipv4_mapped is not None:
+        return _End(address.ipv4_mapped, port)
+    return _End(address, port)

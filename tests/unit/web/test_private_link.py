@@ -25,9 +25,9 @@ def ask():
         passed.append((scope["path"], scope["raw_path"]))
         await send({"type": "http.response.start", "status": 200})
 
-    def ask(path, before=lambda client: None):
+    def ask(path, before=lambda client: None, seen_as=lambda end: end):
         path = path.format(secret=link.path.strip("/"))
-        ends = {"client": client.getsockname(), "server": server.getsockname()}
+        ends = {"client": seen_as(client.getsockname()), "server": server.getsockname()}
         scope = {"type": "http", "path": path, "raw_path": path.encode(), **ends}
         sent = []
         before(client)
@@ -73,6 +73,25 @@ def test_a_client_that_has_gone_has_no_owner_and_is_refused(ask, resets):
         client.close()
 
     assert ask("/{secret}/", leave) == (403, [])
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells the owner of a socket")
+@pytest.mark.parametrize("seen_as", [lambda end: ("127.0.0.2", end[1]), lambda _: None])
+def test_the_owners_socket_does_not_count_for_another_address(ask, seen_as):
+    assert ask("/{secret}/", seen_as=seen_as) == (403, [])
+
+
+def test_a_table_that_cannot_be_read_lets_nobody_in(ask, monkeypatch, tmp_path):
+    monkeypatch.setattr(private_link, "SOCKET_TABLES", [tmp_path])
+    assert ask("/{secret}/") == (403, [])
+
+
+@pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="no IPv6")
+def test_the_owner_may_use_a_socket_for_ipv6():
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket(socket.AF_INET6) as client:
+        client.connect(("::ffff:127.0.0.1", server.getsockname()[1]))
+        client_end = ("127.0.0.1", client.getsockname()[1])
+        assert private_link._is_own_connection(client_end, server.getsockname())
 
 
 def test_each_start_has_another_secret():
