@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from raftpi.coordination import LockState
-from raftpi.errors import Refused, Unavailable, UsageError
+from raftpi.errors import LockLost, Refused, Unavailable, UsageError
 from raftpi.one_board import calendar, installation, job, problems, units, wishes
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.job import Skipped
@@ -242,6 +242,18 @@ def test_an_attempt_is_counted_before_it_begins(cluster):
         cluster.look(meanwhile=Mock(side_effect=SystemExit))
     assert json.loads(cluster.entry.value)["attempt_count"] == 1
     cluster.lock.release.assert_called_once()
+
+
+def test_no_attempt_begins_with_a_lost_lock(cluster):
+    cluster.transaction = lambda _, conditions: 0 if cluster.lock.condition in conditions else 1
+    with pytest.raises(LockLost):
+        cluster.look(7)
+    assert cluster.runs == []
+
+
+def test_a_success_is_stored_after_an_outage(cluster):
+    cluster.put = Mock(side_effect=[1, Unavailable("no leader"), 2])
+    assert (cluster.look(), cluster.put.call_count) == (0, 3)
 
 
 def test_a_late_success_does_not_overwrite_a_newer_attempt(cluster):
