@@ -16,7 +16,6 @@
   ansible.builtin.command: iw dev {{ item }} set power_save off
   loop: "{{ raftpi_survey.wireless if raftpi_survey.has_iw else [] }}"
   changed_when: true
-  when: raftpi_tunes_network
 
 - name: Start the hardware watchdog
   ansible.builtin.systemd_service:
