@@ -91,3 +91,12 @@ def test_a_shutdown_still_stops_the_service_before_what_it_needs():
     BOARD.run("systemd-run", "-pAfter=second.service", "-pExecStop=sleep 0.2", "sleep", "infinity")
     order = order_of_ends("shutdown", second="", second_stop_s=0, of_relay="After=second.service")
     assert order[0] == "relay"
+
+
+def test_a_start_that_cancels_the_stop_job_does_not_cut_the_stop_short():
+    # Its stop does what the restart of a client with Wants=relay.service would.
+    starts = "[Service]\nExecStop=sh -c 'sleep 0.5; systemctl start --no-block relay'"
+    order = order_of_ends(
+        "by the holder", second="BindsTo=relay.service", second_stop_s=0, of_relay=starts
+    )
+    assert order == ["second", "relay", "fence"]
