@@ -25,15 +25,20 @@ class StoppedByOwner(RaftpiError):
 
 
 class Move(NamedTuple):
-    """A service is to go to `board`. `is_accepted`: that board has said that it is a standby."""
+    """A service is to go to `board`. `is_accepted`: that board has said that it is a standby.
+
+    `is_done`: it has got the lock. The key stays, because the command may not have read it yet.
+    """
 
     board: str
     is_accepted: bool
     revision: int = 0
+    is_done: bool = False
 
     def text(self) -> str:
         """Return the value of its key."""
-        return json.dumps({"board": self.board, "is_accepted": self.is_accepted})
+        fields = {"board": self.board, "is_accepted": self.is_accepted, "is_done": self.is_done}
+        return json.dumps(fields)
 
 
 class Standbys(NamedTuple):
@@ -89,7 +94,9 @@ def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
     if move := found.get(key_of(name, MOVE).encode()):
         fields = _fields(move)
         is_accepted = fields.get("is_accepted") is True
-        wishes = wishes._replace(move=Move(str(fields.get("board")), is_accepted, move.revision))
+        is_done = fields.get("is_done") is True
+        board = str(fields.get("board"))
+        wishes = wishes._replace(move=Move(board, is_accepted, move.revision, is_done))
     if returns := found.get(key_of(name, RETURNS).encode()):
         count = _fields(returns).get("count")
         if isinstance(count, int) and count > 0:

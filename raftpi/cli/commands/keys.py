@@ -86,7 +86,10 @@ def switch(arguments: "Namespace") -> int:
         return 0
     if changed:
         which = "the old key again" if arguments.back else "the new key"
-        print_note(f"{path} has {which}; it is used after: sudo systemctl restart raftpi")
+        print_note(
+            f"{path} has {which}; clients use it at once, "
+            "and a node after: sudo systemctl restart raftpi"
+        )
     else:
         missing = key_rotation.old_path(path) if arguments.back else key_rotation.next_path(path)
         print_note(f"nothing to do: there is no {missing}")
