@@ -15,7 +15,7 @@ from raftpi.errors import LockLost, Timeout, Unavailable
 
 STATE = Path("/run/program/state.json")
 NAME = "program"
-TTL_S = 15
+TTL_S = 20
 PAUSE_S = 0.25
 
 state = {

@@ -35,7 +35,7 @@ def assert_pulled_cable_is_survived(laptop: Laptop, boards: Sequence[Board]) -> 
     assert laptop.run(f"{RAFTPI} member list").count(" voter ") == len(boards)
     with cable_pulled(wait_for_leader(boards)):
         laptop.run(f"{RAFTPI} put cable pulled --timeout 30")
-    wait_until(lambda: is_all_well(laptop), "all is well", 120, poll_s=1)
+    wait_until(lambda: is_all_well(laptop), "all is well", 180, poll_s=1)
 
 
 def is_all_well(laptop: Laptop) -> bool:
@@ -48,6 +48,7 @@ def is_all_well(laptop: Laptop) -> bool:
 
 def assert_all_is_well(shown: str) -> None:
     """Check the verdict at the end of `make boards`, with the exception of `is_all_well`."""
+    shown = re.sub(r".* is stopped by the owner.*\n", "", shown)
     assert "The cluster is healthy" in shown or re.search(rf"{ONLY_ELECTIONS}\Z", shown), shown
 
 

@@ -318,3 +318,11 @@ def test_the_lock_is_not_released_while_a_process_is_left():
     with pytest.raises(RaftpiError, match=r"a process of heater\.service is left"):
         rig.run(MINUTE_S)
     assert holder.request.left_s > 0
+
+
+def test_make_boards_does_not_wait_for_the_holder_of_a_board_that_is_no_member():
+    rig = Rig(Entry("heater", "heater.service"))
+    rig.boards[0].start_holder("pi4")
+    rig.run(3)
+    assert "no member" in rig.boards[0].status
+    assert rig.verify(30) < 2
