@@ -27,7 +27,7 @@ class StoppedByOwner(RaftpiError):
 class Move(NamedTuple):
     """A service is to go to `board`. `is_accepted`: that board has said that it is a standby.
 
-    `is_done`: it has got the lock. The key stays, because the command may not have read it yet.
+    `is_done` is set instead once it has the lock. The key stays, for the command to read.
     """
 
     board: str
