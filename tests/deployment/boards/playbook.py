@@ -18,6 +18,7 @@ ROOT = Path(__file__).parents[3]
 ANSIBLE = Path(f"{sys.prefix}-ansible")
 INSTALL_LIMIT_S = 600
 PLAY_LIMIT_S = 600
+SECOND_INTERRUPT_S = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +66,7 @@ def run_playbook(
             _wait(lambda: process.poll() is not None or is_time(), log, limit_s)
             assert process.poll() is None, f"it ended too early:\n{_end_of(log)}"
             if then is None:
-                os.killpg(process.pid, signal.SIGINT)
+                _interrupt(process)
             else:
                 then()
         _wait(lambda: process.poll() is not None, log, limit_s)
@@ -75,6 +76,19 @@ def run_playbook(
             process.wait()
     printed = log.read_text()
     return PlaybookRun(printed=printed, exit_code=process.returncode, recap=read_recap(printed))
+
+
+def _interrupt(process: subprocess.Popen[bytes]) -> None:
+    """Press Ctrl-C, and once more if Ansible goes on.
+
+    Its handler raises an exception wherever the program is, and there it may be discarded. The
+    handler also restores the default action, so the second signal cannot be lost.
+    """
+    os.killpg(process.pid, signal.SIGINT)
+    try:
+        process.wait(SECOND_INTERRUPT_S)
+    except subprocess.TimeoutExpired:
+        os.killpg(process.pid, signal.SIGINT)
 
 
 def _wait(condition: Callable[[], bool], log: Path, limit_s: float) -> None:
