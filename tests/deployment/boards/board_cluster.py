@@ -88,7 +88,8 @@ class BoardCluster:
     def led(self, number: int) -> LedHistory:
         """Return what the LED of a board has shown until now."""
         with self.board(number).path(RECORD).open() as record:
-            return LedHistory(record)
+            # A power cut may leave zeros in the place of the last lines.
+            return LedHistory(line.rpartition("\0")[2] for line in record)
 
     def wait_for_led(self, number: int, what: str, timeout_s: float) -> LedHistory:
         """Wait until an LED shows a pattern, and return its history. Raises WaitTimeout."""

@@ -28,6 +28,7 @@ SETTINGS = {
 def damage(faults: dict[Board, dict[str, str]]) -> None:
     for board, commands in faults.items():
         board.run("sh", "-ec", "\n".join(commands))
+        board.sync()
 
 
 def assert_all_named(faults: dict[Board, dict[str, str]], printed: str) -> None:

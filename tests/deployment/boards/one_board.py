@@ -1,5 +1,6 @@
 """The manual's broker on virtual boards, and an observer outside that counts its copies."""
 
+import os
 import threading
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -31,7 +32,7 @@ OTHER_TASKS = """
     photo-backup.service: |
       [Service]
       Type=oneshot
-      ExecStart=sh -c 'echo >> /var/runs'
+      ExecStart=sh -c 'echo >> /var/runs; sync /var/runs /var'
       ExecStart=sh -c 'while test -e /run/hang; do sleep 1; done; test ! -e /run/fail'
 """
 MOVE_LIMIT_S = 150
@@ -60,9 +61,11 @@ class Observer:
             with suppress(OSError):
                 path = network.NAMESPACES / layout.board_namespace(board.number)
                 namespaces[path.stat().st_ino] = board
-        for process in Path("/proc").iterdir():
+        # Without pathlib, which would take a tenth of a processor here.
+        for entry in os.scandir("/proc"):
             with suppress(OSError, KeyError):
-                board = namespaces[(process / "ns/net").stat().st_ino]
+                board = namespaces[os.stat(f"{entry.path}/ns/net").st_ino]  # noqa: PTH116
+                process = Path(entry.path)
                 name = (process / "comm").read_text().strip()
                 if (
                     name == "systemd"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.deployment.boards.background import running
-from tests.deployment.boards.bench import cgroups, layout, network
+from tests.deployment.boards.bench import card, cgroups, layout, network
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.bench.shell import CommandFailed, attempt
@@ -67,15 +67,26 @@ def test_a_disconnected_cable_has_no_carrier(bench: Bench, board: Board) -> None
     wait_until(lambda: has_carrier(board), "the carrier is back")
 
 
-def test_a_power_cut_ends_all_processes_and_keeps_the_disk(bench: Bench, board: Board) -> None:
+def test_a_power_cut_ends_all_processes_and_keeps_only_synced_data(bench, board):
+    board.path("/root/unsynced").write_text("only in the page cache")
     board.path("/root/note").write_text("written before the cut")
-    bench.cut_power([board])
+    board.run("sync", "/root/note", "/root")
+    each_sync = "sync; python3 -c 'import os; os.sync()'; systemd-run --wait /usr/bin/sync"
+    Board(1).run("sh", "-ec", each_sync)
+    bench.cut_power_and_prove_loss([board])
     assert not board.is_on()
     assert network.processes(layout.board_namespace(NUMBER)) == []
     with pytest.raises(CommandFailed, match="is off"):
         board.run("true")
     bench.power([board])
     assert board.path("/root/note").read_text() == "written before the cut"
+    assert board.path("/root/unsynced").read_text() == ""
+
+
+def test_no_other_file_system_is_stopped(tmp_path, monkeypatch):
+    monkeypatch.setattr(card.fcntl, "ioctl", lambda *_: pytest.fail("it would be stopped"))
+    with pytest.raises(CommandFailed, match="not the card of a board"):
+        card.stop(tmp_path)
 
 
 def test_a_power_cut_closes_no_connection(bench: Bench, board: Board, tmp_path: Path) -> None:

@@ -1,9 +1,7 @@
 """The power is cut while clients write, and no confirmed write is lost.
 
 A power cut ends all processes of a virtual board at once and closes no connection, so the
-others replace a leader only after an election timeout. But written data that was not synced
-survives in the page cache of this machine. So these tests cover processes, network and recovery.
-The simulator has disks that lose unsynced data, and so checks the syncs.
+others replace a leader only after an election timeout. Its card loses what was not synced.
 """
 
 import pytest
@@ -41,7 +39,7 @@ def test_no_write_is_lost_when_the_power_of_a_follower_is_cut(
 ) -> None:
     chosen = cluster.followers(leader)[0]
     with cluster.writing(THREAD_COUNT) as writing:
-        cut_us = cluster.bench.cut_power([cluster.board(chosen)])
+        cut_us = cluster.bench.cut_power_and_prove_loss([cluster.board(chosen)])
         writing.wait_for_progress()
         gap = writing.record().longest_gap(cut_us, now_us())
         assert gap is not None
@@ -62,7 +60,7 @@ def test_no_write_is_lost_when_the_power_of_the_leader_is_cut(
     backs_s: list[float] = []
     with cluster.writing(THREAD_COUNT) as writing:
         for _ in range(CUT_COUNT):
-            cut_us = cluster.bench.cut_power([cluster.board(leader)])
+            cut_us = cluster.bench.cut_power_and_prove_loss([cluster.board(leader)])
             writing.wait_for_progress()
             gap = writing.record().longest_gap(cut_us, now_us())
             assert gap is not None
@@ -84,7 +82,7 @@ def test_no_write_is_lost_when_the_power_of_all_boards_is_cut(
 ) -> None:
     boards = cluster.bench.boards()
     with cluster.writing(THREAD_COUNT) as writing:
-        cluster.bench.cut_power(boards)
+        cluster.bench.cut_power_and_prove_loss(boards)
         assert not any(board.is_on() for board in boards)
         powered_us = now_us()
         cluster.bench.power(boards)

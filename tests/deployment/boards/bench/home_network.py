@@ -43,6 +43,7 @@ def enable_network_manager(board: Board) -> None:
     """Let a board start NetworkManager when it boots the next time."""
     for unit in image.NETWORK_UNITS:
         board.path(f"/etc/systemd/system/{unit}").unlink()
+    board.sync()
 
 
 def connect_wifi(board: Board, address: str = "", switch: str = layout.BRIDGE) -> None:
@@ -61,6 +62,7 @@ def connect_wifi(board: Board, address: str = "", switch: str = layout.BRIDGE) -
         settings += f" ip4 {address}/{layout.PREFIX_BITS} gw4 {layout.HOST_ADDRESS}"
     board.run(*f"nmcli connection add type ethernet ifname wlan0 con-name wifi {settings}".split())
     board.run("nmcli", "connection", "up", "wifi")
+    board.sync()
 
 
 def cut_power(board: Board) -> None:

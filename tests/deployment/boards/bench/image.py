@@ -52,7 +52,8 @@ REPOSITORY = "/srv/debs"
 DOWNLOAD = f"""\
 mkdir -p "$1{REPOSITORY}/partial" && cd "$1{REPOSITORY}" &&
 APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq -o Dir::Cache::Archives="$PWD" --download-only \
-    install mosquitto mosquitto-clients unbound dns-root-data bind9-dnsutils &&
+    --reinstall install mosquitto mosquitto-clients unbound dns-root-data bind9-dnsutils \
+    dnsmasq busybox python3-paho-mqtt python3-zmq python3-msgpack python3-systemd &&
 for file in *.deb; do
     dpkg-deb --field $file
     printf 'Filename: ./%s\\nSize: %s\\n' $file $(stat -c %s $file)
@@ -87,7 +88,15 @@ MASKED_UNITS = (
 # Raspberry Pi OS has this group. The user of the LED service is a member.
 GROUPS = ("gpio",)
 # Increase this when `_set_up` changes, so that the image is built again.
-SETUP_VERSION = 2
+SETUP_VERSION = 3
+# sync(2) would write all file systems of this machine, so boards may not call it. With these files,
+# the command and Python's function write the board's own card.
+OWN_SYNC = {
+    "usr/local/bin/sync": '#!/bin/sh\n[ $# = 0 ] && set -- -f /\nexec /usr/bin/sync "$@"\n',
+    "usr/lib/python3/dist-packages/own_sync.pth": (
+        'import os; os.sync = lambda run=os.system: run("/usr/bin/sync -f /")\n'
+    ),
+}
 
 BUILD_LIMIT_S = 900
 
@@ -157,6 +166,9 @@ def _set_up(target: Path) -> None:
         run(["chroot", str(target), "groupadd", "--force", "--system", group])
     for unit in MASKED_UNITS:
         (target / "etc/systemd/system" / unit).symlink_to("/dev/null")
+    for name, text in OWN_SYNC.items():
+        (target / name).write_text(text)
+        (target / name).chmod(0o755)
     # Two settings of Raspberry Pi OS.
     avahi = target / "etc/avahi/avahi-daemon.conf"
     avahi.write_text(avahi.read_text().replace("workstation=no", "workstation=yes"))
