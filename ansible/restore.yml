@@ -21,7 +21,7 @@
         raftpi_verb: add
         raftpi_only_board: ""
 
-    - name: Forget that the backup was restored
+    - name: Delete the copy of the backup, and print the result
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: restore_clean_up

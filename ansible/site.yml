@@ -61,6 +61,11 @@
         tasks_from: own_services
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
+    - name: Write all changes to the SD card
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: sync
+
     - name: Print the result
       ansible.builtin.include_role:
         name: raftpi

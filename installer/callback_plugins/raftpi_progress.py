@@ -17,6 +17,7 @@ from ansible.plugins.loader import filter_loader, test_loader  # type: ignore[im
 
 # Tasks that may take minutes on a Pi Zero, by the beginning of their names, and their results.
 LONG_TASKS = {
+    "Finish the work of an interrupted dpkg": "has finished the work of an interrupted dpkg",
     "Install missing packages": "has the packages",
     "Unpack and compile": "has the program",
     "Wait until the board has received": "has the data",

@@ -12,11 +12,11 @@ from raftpi.cli.output import print_json, print_line, print_note
 from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import load_config
 from raftpi.errors import Refused, UsageError
-from raftpi.one_board import FILE_NAME, installation
+from raftpi.one_board import FILE_NAME, installation, units
 from raftpi.one_board.entries import read_entries
 from raftpi.one_board.installation import Change, Kind
 from raftpi.one_board.warnings import entry_warnings, unusable_unit_warnings
-from raftpi.system.durable_file import replace_file
+from raftpi.system.durable_file import replace_file, sync_directory
 
 INSTALLED = Path(DEFAULT_PATH).with_name(FILE_NAME)
 # A check may contain a password, and the regular check reads the file.
@@ -54,6 +54,8 @@ def apply(arguments: Namespace) -> int:
             print_line(change.text)
         if not arguments.dry_run:
             change.make()
+    if not arguments.dry_run:
+        _sync_names()
     warnings = entry_warnings(entries)
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
@@ -73,7 +75,15 @@ def remove(_: Namespace) -> int:
     for change in chain(installation.drop_changes([]), _file_changes(None)):
         print_line(change.text)
         change.make()
+    _sync_names()
     return 0
+
+
+def _sync_names() -> None:
+    """Make deletions durable, and the links that `systemctl enable` has made. Raises OSError."""
+    for directory in [INSTALLED.parent, units.DIRECTORY, *units.DIRECTORY.glob("*")]:
+        if directory.is_dir():
+            sync_directory(directory)
 
 
 def _file_changes(content: bytes | None) -> Iterator[Change]:

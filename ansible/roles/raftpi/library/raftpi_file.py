@@ -25,6 +25,23 @@ def write(module: AnsibleModule, path: Path, content: bytes) -> None:
         file.flush()
         os.fsync(file.fileno())
     partial.replace(path)
+    sync_names(path)
+
+
+def sync_names(path: Path) -> None:
+    """Make a rename or deletion durable, and the directories that lead to it.
+
+    Other boards act on it next: for example, they use a key that this one now trusts.
+    """
+    device = path.parent.stat().st_dev
+    for directory in path.parents:
+        if directory.stat().st_dev != device:
+            break
+        descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
 
 
 def main() -> None:
@@ -48,6 +65,7 @@ def main() -> None:
             changed = os.path.lexists(path)
             if changed and not module.check_mode:
                 path.unlink()
+                sync_names(path)
             was, becomes = ({"path": dest, "state": state} for state in ("file", "absent"))
             module.exit_json(changed=changed, diff={"before": was, "after": becomes})
         if text is not None:

@@ -15,3 +15,9 @@
   until: raftpi_rejoin_result.rc not in [3, 4]
   delay: 1
   retries: "{{ raftpi_vote_timeout_s | int // 60 }}"
+
+# restore.yml has turned this off while the board had the data of the old cluster.
+- name: Let raftpi start at each boot
+  ansible.builtin.systemd_service:
+    name: raftpi
+    enabled: true

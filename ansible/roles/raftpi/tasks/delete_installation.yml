@@ -53,6 +53,9 @@
     state: absent
   when: raftpi_delete_data | bool
 
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 - name: Print what is left
   ansible.builtin.debug:
     msg: >-

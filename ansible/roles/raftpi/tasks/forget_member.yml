@@ -36,6 +36,9 @@
       {{ raftpi_members | raftpi_unlisted_members(hostvars, raftpi_known_nodes.members | difference([raftpi_selected_board.id])) }}
   when: inventory_hostname != raftpi_selected_board.host and raftpi_survey.is_installed
 
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 - name: Warn of boards that still trust the key
   ansible.builtin.debug:
     msg: >-

@@ -18,9 +18,9 @@
   register: raftpi_written_rights
 
 - name: Delete the last keys with rights
-  ansible.builtin.file:
-    path: /etc/raftpi/rights.toml
-    state: absent
+  raftpi_file:
+    dest: /etc/raftpi/rights.toml
+    absent: true
   when:
     - raftpi_granted_rights.clients == [] and raftpi_survey.rights.has_file and not raftpi_needs_rights_file
     - not raftpi_survey | raftpi_keeps_rights_file(raftpi_all_rights, raftpi_listed_clients)

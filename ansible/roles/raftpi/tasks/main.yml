@@ -33,12 +33,20 @@
       | raftpi_differing_files(raftpi_survey.paths) }}
     raftpi_unit_differences: "{{ raftpi_wanted_units | raftpi_differing_units(raftpi_survey.units) }}"
 
+- name: Finish the work of an interrupted dpkg
+  ansible.builtin.include_tasks: finish_dpkg.yml
+  when: raftpi_survey.has_unfinished_packages
+
 - name: Install packages, the release and files
   ansible.builtin.include_tasks: install_release.yml
   when: >-
     raftpi_file_differences + raftpi_permission_differences + raftpi_survey.missing_packages + raftpi_survey.missing_users + raftpi_new_people != []
     or not (raftpi_survey.release_ready and raftpi_survey.current and raftpi_survey.node_key) or raftpi_survey.needs_gpio_rule
     or raftpi_survey.foreign_data != []
+
+# After an interruption, the next run would find these files unchanged, and not apply them.
+- name: Apply the new files
+  ansible.builtin.meta: flush_handlers
 
 - name: Create missing keys
   ansible.builtin.include_tasks: create_keys.yml

@@ -67,6 +67,10 @@
           ansible.builtin.set_fact:
             raftpi_failed_own_task: "{{ ansible_failed_task.name | default(raftpi_own_tasks, true) }}"
 
+    - name: Write all changes to the SD card
+      ansible.builtin.import_tasks: sync.yml
+      when: raftpi_own_tasks is truthy
+
     # Your own tasks may have edited a unit, which the comparison above could not see.
     - name: Start and restart the services
       when: raftpi_has_entries and (raftpi_entries_differ or raftpi_own_tasks is truthy) and not ansible_check_mode

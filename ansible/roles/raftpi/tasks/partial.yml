@@ -44,3 +44,6 @@
 
     - name: Publish the keys
       ansible.builtin.import_tasks: publish_members.yml
+
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml

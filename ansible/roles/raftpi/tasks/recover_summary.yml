@@ -1,4 +1,7 @@
 ---
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 - name: Print what is left to do
   ansible.builtin.debug:
     msg: >-

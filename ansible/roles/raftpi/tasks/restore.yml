@@ -1,7 +1,6 @@
 ---
-# Make a new cluster with one board from a backup. Until the end of the run, the directory
-# /opt/raftpi/restore on this board has the backup, and its hash in `done` once it is restored. So
-# after an interruption, the next run with the same backup only lets the others join.
+# Make a new cluster with one board from a backup. Each run does so, also after an interruption:
+# nothing on a board can tell whether the keys have changed since an earlier run.
 - name: Check that there is a backup
   ansible.builtin.assert:
     that: raftpi_backup_file is file
@@ -12,10 +11,9 @@
 - name: Check that no board is left out
   ansible.builtin.import_tasks: check_no_limit.yml
 
-- name: Look for an interrupted run
-  ansible.builtin.command: cat /opt/raftpi/restore/done
+- name: Try to reach the board
+  ansible.builtin.ping:
   register: _raftpi_probe
-  changed_when: false
   failed_when: false
   ignore_unreachable: true
   check_mode: false
@@ -59,13 +57,8 @@
         group: root
         mode: "0600"
 
-    - name: Calculate the hash of the backup
-      ansible.builtin.stat:
-        path: /opt/raftpi/restore/{{ raftpi_backup_file | basename }}
-      register: raftpi_copied_backup
-
 - name: Restore the backup
-  when: not ansible_check_mode and hostvars[raftpi_restore_host]._raftpi_probe.stdout != hostvars[raftpi_restore_host].raftpi_copied_backup.stat.checksum
+  when: not ansible_check_mode
   # A board that could not be stopped must not just leave the play.
   any_errors_fatal: true
   vars:
@@ -76,10 +69,15 @@
       ansible.builtin.import_tasks: find_lost_options.yml
       when: inventory_hostname == raftpi_restore_host
 
-    - name: Stop all boards
+    # After a power cut, the others would be a majority of the old cluster, beside the new one.
+    - name: Stop all boards, and let only the first one start at a boot
       ansible.builtin.systemd_service:
         name: raftpi
         state: stopped
+        enabled: "{{ inventory_hostname == raftpi_restore_host }}"
+
+    - name: Write all changes to the SD card
+      ansible.builtin.import_tasks: sync.yml
 
     - name: Read which revisions and locks each board knows
       ansible.builtin.command: /usr/local/bin/raftpi recover --json
@@ -99,28 +97,34 @@
       when: inventory_hostname == raftpi_restore_host and raftpi_unread_data_error == ""
 
     - name: Start the boards with their old data if this has failed
-      ansible.builtin.systemd_service:
-        name: raftpi
-        state: started
       when: not raftpi_is_restored
+      block:
+        # It may have the new cluster of an interrupted run. Then the others end when they meet it.
+        - name: Start the first board
+          ansible.builtin.systemd_service:
+            name: raftpi
+            state: started
+          when: inventory_hostname == raftpi_restore_host
+          ignore_errors: true # noqa: ignore-errors
+
+        - name: Start all boards
+          ansible.builtin.systemd_service:
+            name: raftpi
+            state: started
+            enabled: true
+          ignore_errors: true # noqa: ignore-errors
+
+        - name: Write all changes to the SD card
+          ansible.builtin.import_tasks: sync.yml
 
     - name: Check that the new cluster exists
       ansible.builtin.assert:
         that: raftpi_is_restored
         fail_msg: >-
-          The backup was not restored, and the boards run with their old data again:
+          The backup was not restored, and the boards were started with their old data again:
           {{ raftpi_unread_data_error or hostvars[raftpi_restore_host].raftpi_restore_result.stderr }}
         quiet: true
       run_once: true
-
-    - name: Save that the backup was restored
-      ansible.builtin.copy:
-        content: "{{ raftpi_copied_backup.stat.checksum }}"
-        dest: /opt/raftpi/restore/done
-        owner: root
-        group: root
-        mode: "0600"
-      when: inventory_hostname == raftpi_restore_host
 
     - name: Print what was restored, without the steps that the playbook does next
       ansible.builtin.debug:

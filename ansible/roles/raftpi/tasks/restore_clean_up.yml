@@ -4,6 +4,9 @@
     path: /opt/raftpi/restore
     state: absent
 
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 - name: Print the result
   ansible.builtin.debug:
     msg: The cluster has the keys of {{ raftpi_backup_file | basename }}

@@ -1,4 +1,7 @@
 ---
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 # All at the same time, because a new cluster is created when all its first members run.
 - name: Install the settings on a new board and start it
   when: raftpi_is_new and raftpi_changes != []

@@ -27,8 +27,9 @@
     group: root
     mode: "0644"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
+    # The sync comes before the rename, because an empty file would count as that of a board with data.
     validate: >-
-      sh -c '{{ raftpi_new_command }} node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac;
+      sh -c 'sync "$0"; {{ raftpi_new_command }} node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac;
       /usr/local/bin/raftpi node --config "$0" --check; case $? in 10) exit 10;; esac' %s
   register: raftpi_configured
   failed_when: raftpi_configured is failed and raftpi_configured.exit_status | default(0) != 10
@@ -59,6 +60,16 @@
   changed_when: true
   when: raftpi_has_next_keys
 
+# A daemon that has confirmed a write must come back after a power cut.
+- name: Let raftpi start at each boot
+  ansible.builtin.systemd_service:
+    name: raftpi
+    enabled: true
+  when: raftpi_survey.units['raftpi.service'].UnitFileState != 'enabled'
+
+- name: Write all changes to the SD card
+  ansible.builtin.import_tasks: sync.yml
+
 - name: Transfer the leadership before a restart
   ansible.builtin.import_tasks: transfer_leadership.yml
   when: "'daemon' in raftpi_changes and 'address' not in raftpi_changes"
@@ -68,7 +79,6 @@
 - name: Start raftpi
   ansible.builtin.systemd_service:
     name: raftpi
-    enabled: true
     state: "{{ 'restarted' if 'daemon' in raftpi_changes else 'reloaded' if 'backup' in raftpi_changes else 'started' }}"
     daemon_reload: true
   timeout: "{{ raftpi_ready_timeout_s | int }}"
