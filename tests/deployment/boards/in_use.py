@@ -39,7 +39,8 @@ PROGRAM_TASKS = """
           WantedBy=multi-user.target
         dest: /etc/systemd/system/program.service
         mode: "0644"
-    - ansible.builtin.systemd_service: {{name: program, enabled: true, state: started}}
+    - ansible.builtin.systemd_service:
+        {{name: program, enabled: true, state: started, daemon_reload: true}}
 """
 # What a pulled cable may do to the program, and what a restore or a recovery may.
 CUT_OFF = ("failed_calls", "lost_locks")
@@ -79,13 +80,17 @@ class InUse:
         """Let the next check accept a program that its board's boot has started."""
         self._last = None
 
-    def check(self, members, may_have=()):
+    def check(self, members, may_have=(), *, has_broker=True):
         """Check the program and the broker. Return the troubles of the program since last time.
 
         `may_have` names those that the task may cause.
         """
         try:
-            self._check_broker(members)
+            if has_broker:
+                self._check_broker(members)
+            else:
+                assert not any(self.observer.look().values())
+            assert not self.observer.doubles
             return self._check_program(may_have)
         except (AssertionError, WaitTimeout) as error:
             error.add_note(journal(self.board, "program"))
@@ -106,7 +111,6 @@ class InUse:
         holder = self.observer.holder()
         assert holder.name in [board.name for board in members]
         self.observer.publish(next((one for one in members if one.name != holder.name), holder))
-        assert not self.observer.doubles
 
     def _check_program(self, may_have):
         path = self.board.path(str(board_program.STATE))

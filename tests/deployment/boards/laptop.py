@@ -59,8 +59,8 @@ class Terminal:
         while not re.search(pattern, self.text):
             assert self._read(end_s), f"it ended without {pattern}:\n{self.text[-6000:]}"
 
-    def is_running(self) -> bool:
-        return self._read(time.monotonic() + 60)
+    def is_running(self, wait_s: float = 0.5) -> bool:
+        return self._read(time.monotonic() + 60, wait_s)
 
     def finish(self, timeout_s: float = 600) -> int:
         """Wait for the end, and return the exit code."""
@@ -69,10 +69,10 @@ class Terminal:
             pass
         return self._process.wait()
 
-    def _read(self, end_s: float) -> bool:
+    def _read(self, end_s: float, wait_s: float = 0.5) -> bool:
         """Read what is there, and answer each question once. Return whether more may come."""
         assert time.monotonic() < end_s, f"it takes too long:\n{self.text[-6000:]}"
-        if not select.select([self._screen], [], [], 0.5)[0]:
+        if not select.select([self._screen], [], [], wait_s)[0]:
             return self._process.poll() is None
         try:
             self._output += os.read(self._screen, 1 << 16)

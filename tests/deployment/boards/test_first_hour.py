@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deployment.boards import durability
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.household import (
@@ -20,9 +21,13 @@ from tests.deployment.boards.household import (
     addresses_of,
     create_host_keys,
     new_household,
+    wait_for_leader,
+    wait_for_names,
 )
 from tests.deployment.boards.laptop import PASSWORD, USER, Laptop
+from tests.deployment.boards.services import GATEWAY, is_active
 from tests.project.docs.blocks import blocks
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
@@ -49,9 +54,14 @@ def own_files(laptop: Laptop) -> dict[str, bytes]:
 
 
 def test_two_commands_lead_to_a_failover_on_the_screen(
-    household: Household, laptop: Laptop
+    bench: Bench, household: Household, laptop: Laptop
 ) -> None:
     printed = laptop.run(MAKE_BOARDS)
+    durability.assert_a_cut_changes_no_file(bench, BOARDS)
+    durability.boot(BOARDS)
+    wait_for_names()
+    wait_for_leader()
+    wait_until(lambda: all(is_active(one, GATEWAY) for one in BOARDS), "the gateways listen", 60)
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)
     assert FIRST_COMMANDS.partition("#")[0].strip() in printed
     assert laptop.run("git ls-files --others --modified --exclude-standard") == ""
