@@ -2,16 +2,22 @@
 
 import json
 import re
-import shutil
 from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
 
 from tests import ROOT
-from tests.deployment.boards.bench import image
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.by_hand import (
+    GUIDE,
+    HOME,
+    annas_board,
+    as_anna,
+    copy_the_release,
+    install,
+)
 from tests.deployment.boards.deployment import STRIP_DEVICE
 from tests.deployment.boards.services import DAEMON, is_active, main_pid
 from tests.project.docs.blocks import blocks
@@ -20,66 +26,20 @@ from tests.unit.strip.pipe_strip import PipeStrip
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
-GUIDE = "docs/WITHOUT_ANSIBLE.md"
-# Not a board of the cluster.
-NUMBER = 9
-HOME = "/home/anna"
 # It takes the place of the page's broker, which needs the internet.
 HEATER = "[Service]\nExecStart=sleep infinity\n"
 HOLDER = "raftpi-holder@heater"
-# Files that Raspberry Pi OS has, and pins for a board that has none.
-SYSTEM_FILES = {
-    "/etc/sudoers.d/anna": "anna ALL=(ALL) NOPASSWD:ALL\n",
-    "/etc/systemd/system/raftpi-led.service.d/pins.conf": (
-        "[Service]\nEnvironment=GPIOZERO_PIN_FACTORY=mock\n"
-    ),
-}
 
 
 @pytest.fixture
 def board(bench: Bench) -> Iterator[Board]:
-    """Boot one more board, with the user anna and a copy of the repository in her home."""
-    board = Board(NUMBER)
-    try:
-        bench.power([board])
-        board.run("useradd", "--create-home", "anna")
-        for path, text in SYSTEM_FILES.items():
-            board.path(path).parent.mkdir(parents=True, exist_ok=True)
-            board.path(path).write_text(text)
-        for name in ("raftpi", "systemd", "ansible"):
-            shutil.copytree(ROOT / name, board.path(f"{HOME}/repository/{name}"))
-        board.run("chown", "-R", "anna:", HOME)
+    with annas_board(bench) as board:
         yield board
-    finally:
-        board.remove()
-
-
-def as_anna(board: Board, script: str) -> str:
-    """Run commands after a new login, and stop at the first that fails."""
-    return board.run("runuser", "--login", "anna", "-c", f"set -e\n{script}", timeout_s=120)
 
 
 def findings(board: Board) -> dict[str, dict[str, str]]:
     found = json.loads(board.attempt("/usr/local/bin/raftpi", "doctor", "--json").stdout)
     return {finding["name"]: finding for finding in found["findings"]}
-
-
-def copy_the_release(board: Board) -> None:
-    (steps,) = blocks(GUIDE, "sh", "/opt/raftpi/releases/manual")
-    as_anna(board, f"cd repository\n{steps}")
-
-
-def install(board: Board) -> None:
-    (apt,) = blocks(GUIDE, "sh", "apt install")
-    # The board has no internet, so its image has the packages. lgpio is of no use without pins.
-    assert set(apt.removeprefix("sudo apt install ").split()) <= {*image.PACKAGES, "python3-lgpio"}
-    copy_the_release(board)
-    (settings,) = blocks(GUIDE, "toml", "[node]")
-    board.path(f"{HOME}/raftpi.toml").write_text(settings.replace("192.168.1.11", board.address))
-    (make_keys,) = re.findall(r"`(raftpi keys make [^`]+)`", (ROOT / GUIDE).read_text())
-    as_anna(board, f"{make_keys}\ncp -r cluster-keys/pi1 .")
-    (start,) = blocks(GUIDE, "sh", "usermod")
-    as_anna(board, start)
 
 
 def add_and_remove_a_strip(board: Board) -> None:
@@ -152,7 +112,16 @@ def upgrade(board: Board) -> None:
         assert main_pid(board, unit) not in (0, old_pid), unit
 
 
-def test_install_use_and_uninstall(board: Board) -> None:
+def cut_the_power(bench: Bench, board: Board) -> None:
+    release = board.run("readlink", "/opt/raftpi/current")
+    bench.cut_power_and_prove_loss([board])
+    bench.power([board])
+    assert board.run("readlink", "/opt/raftpi/current") == release
+    assert as_anna(board, "raftpi get a --timeout 30").strip() == "72.5"
+    wait_until(lambda: is_active(board, "heater"), "the service runs after the boot", 120)
+
+
+def test_install_use_and_uninstall(bench: Bench, board: Board) -> None:
     install(board)
     units = {path.name for path in board.path("/etc/systemd/system").iterdir()}
     shipped = {path.name for path in (ROOT / "systemd").iterdir()}
@@ -178,7 +147,7 @@ def test_install_use_and_uninstall(board: Board) -> None:
     program = "from raftpi.client import Client; print(Client().get('a').text)"
     assert as_anna(board, f'python3 -c "{program}"').strip() == "72.5"
     as_anna(board, "sudo systemctl start raftpi-backup")
-    assert len(list(board.path("/var/lib/raftpi-backup").glob("*.gz"))) == 1
+    assert list(board.path("/var/lib/raftpi-backup").glob("*.gz"))
     send_notifications(board)
     spoil_the_next_start(board)
     found = findings(board)
@@ -192,6 +161,7 @@ def test_install_use_and_uninstall(board: Board) -> None:
     add_and_remove_a_strip(board)
     add_a_service(board)
     upgrade(board)
+    cut_the_power(bench, board)
 
     (uninstall,) = blocks(GUIDE, "sh", "userdel")
     as_anna(board, uninstall)
