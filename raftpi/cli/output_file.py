@@ -1,12 +1,15 @@
 """Output to a name that a user gives, which may stand for an open descriptor or a pipe."""
 
+import io
 import os
 import re
 import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO, BinaryIO
+
+from raftpi.system.portable import sync_file
 
 # As many as Linux follows, see path_resolution(7).
 LINK_COUNT = 40
@@ -40,6 +43,20 @@ def write_output(name: str, text: str) -> None:
     """Write text as UTF-8 to a file or a stream. Raises OSError."""
     with naming(name), open_stream(name) or Path(name).open("wb") as file:
         file.write(text.encode())
+        sync_stream(file)
+
+
+def sync_stream(stream: IO[bytes]) -> bool:
+    """Flush a stream. If it leads to a regular file, sync that and return True. Raises OSError."""
+    stream.flush()
+    try:
+        descriptor = stream.fileno()
+    except io.UnsupportedOperation:
+        return False
+    is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
+    if is_file:
+        sync_file(descriptor)
+    return is_file
 
 
 @contextmanager

@@ -466,7 +466,7 @@ KEYS: tuple[ConfigKey, ...] = (
         minimum=1,
         maximum=10_000,
         default=7,
-        doc="how many copies stay in `directory`; the oldest ones are deleted",
+        doc="so many of the newest copies stay, and the last copy of each of so many days",
     ),
     ConfigKey(
         section="chaos",

@@ -22,6 +22,7 @@ HEAD_BYTES = 4096
 CLOCK_SLACK_S = 300
 # An unfinished copy whose date is so far from now belongs to a backup that was interrupted.
 FORGOTTEN_S = 86_400
+DAY_S = 86_400
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,7 +103,7 @@ class Choice:
     """What happens to the copies that are older than a new one. Only `surplus` is deleted.
 
     - `surplus`: enough newer copies of the same cluster are whole. The oldest comes first.
-    - `damaged`: they do not count, and stay until they are older than all that count.
+    - `damaged`: they do not count, and stay as long as a whole copy in their place would.
     - `foreign`: the new copy cannot replace them. They are of another cluster (a restored cluster
       is another one), have a higher revision, or do not say of which cluster they are.
     """
@@ -118,10 +119,14 @@ def choose(
     cluster_id: int,
     revision: int,
     keep: int,
+    day_count: int = 0,
     now_s: float,
     is_whole: Callable[[Path], bool],
 ) -> Choice:
     """Choose so that `keep` whole copies stay, including the new one of this cluster and revision.
+
+    The newest whole copy of each of the last `day_count` days that have one stays too, so that many
+    copies of one day do not displace the older ones. The days are those of UTC, as in the names.
 
     `earlier` must have been listed before the keys for the new copy were read. Then two backups
     that run at the same time cannot both delete the copy of the other.
@@ -136,13 +141,18 @@ def choose(
     # Copies of the same revision have the same keys. Of these, one with a wrong date goes first.
     ours.sort(key=lambda copy: (copy.revision, copy.age_s(now_s) is not None, copy.made_s))
     kept_count = 1
-    while ours and kept_count < keep:
-        path = ours.pop().path
-        if is_whole(path):
+    kept_days = {now_s // DAY_S}
+    for copy in reversed(ours):
+        day = copy.made_s // DAY_S
+        is_day_wanted = day not in kept_days and len(kept_days) < day_count
+        if kept_count >= keep and not is_day_wanted:
+            choice.surplus.append(copy.path)
+        elif is_whole(copy.path):
             kept_count += 1
+            kept_days.add(day)
         else:
-            choice.damaged.append(path)
-    choice.surplus.extend(copy.path for copy in ours)
+            choice.damaged.append(copy.path)
+    choice.surplus.reverse()
     return choice
 
 

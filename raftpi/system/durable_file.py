@@ -73,11 +73,10 @@ def new_file(
         if isinstance(error, OSError):
             error.filename = str(path)  # errors of `write` and `fsync` name no file
         raise
-    try:
+    if must_sync_name:
         sync_directory(path.parent)
-    except OSError as error:
-        if must_sync_name or error.errno not in _UNSUPPORTED:
-            raise
+    else:
+        sync_directory_if_possible(path.parent)
 
 
 def rename_to_free(path: Path, names: Iterable[str]) -> Path:
@@ -112,6 +111,15 @@ def set_mode(descriptor: int, mode: int) -> None:
         os.fchmod(descriptor, mode)
     except OSError as error:
         if error.errno not in _UNSUPPORTED or mode & ~os.fstat(descriptor).st_mode:
+            raise
+
+
+def sync_directory_if_possible(path: Path) -> None:
+    """Sync a directory, unless it has no sync or may not be read. Raises OSError."""
+    try:
+        sync_directory(path)
+    except OSError as error:
+        if error.errno not in _UNSUPPORTED:
             raise
 
 

@@ -13,7 +13,7 @@ from typing import IO, TYPE_CHECKING, Protocol
 from raftpi.cli.connection import connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note
-from raftpi.cli.output_file import naming, open_stream
+from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import BOARD_CONFIG, has_config
 from raftpi.command import Item
@@ -32,8 +32,8 @@ from raftpi.recovery.backup_file import (
 )
 from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
 from raftpi.status import NodeStatus
-from raftpi.system.durable_file import new_file, rename_to_free
-from raftpi.system.portable import drop_cached_pages, sync_file
+from raftpi.system.durable_file import new_file, rename_to_free, sync_directory_if_possible
+from raftpi.system.portable import drop_cached_pages
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -83,15 +83,14 @@ def _backup_to_stream(arguments: "Namespace", name: str, stream: IO[bytes]) -> i
     with KeySpool(spool_directory()) as keys:
         header = _read_all(arguments, keys)
         count = _write(stream, header, keys, name != STANDARD and _is_compressed(name))
-    if name != STANDARD:
+    is_file = sync_stream(stream)
+    if is_file and name != STANDARD:
         found = os.fstat(stream.fileno())
-        if stat.S_ISREG(found.st_mode):
-            sync_file(stream.fileno())
-            if not os.path.samestat(found, os.fstat(1)):
-                path = Path(name).resolve()
-                saved = Saved(path=path, header=header, count=count, size_bytes=found.st_size)
-                _print_result(arguments, saved)
-                return 0
+        if not os.path.samestat(found, os.fstat(1)):
+            path = Path(name).resolve()
+            saved = Saved(path=path, header=header, count=count, size_bytes=found.st_size)
+            _print_result(arguments, saved)
+            return 0
     print_note(f"{counted_keys(count)} of revision {header.revision} written")
     return 0
 
@@ -102,11 +101,14 @@ def _backup_to_directory(arguments: "Namespace", directory: Path, keep: int | No
     now_s = time.time()  # noqa: TID251  # copies are named after the date
     path = directory / next(names_from(now_s))
     saved = _save(arguments, path, is_compressed=True, names=names_from(now_s))
+    # The timer also runs after each boot, so the `keep` of raftpi.toml counts days as well.
+    day_count = keep if arguments.keep is None else None
     choice = choose(
         earlier,
         cluster_id=saved.header.cluster_id,
         revision=saved.header.revision,
         keep=keep or 1,
+        day_count=day_count or 0,
         now_s=now_s,
         is_whole=_is_whole,
     )
@@ -114,6 +116,8 @@ def _backup_to_directory(arguments: "Namespace", directory: Path, keep: int | No
         for unfinished in forgotten_in(directory, saved.path.stat().st_mtime):
             unfinished.unlink(missing_ok=True)
     deleted = [old for old in choice.surplus if _delete(old)]
+    if deleted:
+        sync_directory_if_possible(directory)
     # Another board may have deleted them meanwhile.
     damaged = [old for old in choice.damaged if old.exists()]
     _print_result(arguments, saved, deleted, damaged, choice.foreign)
@@ -349,4 +353,4 @@ def _print_lines(keys: Iterable[Item], *, is_stale: bool) -> None:
             sys.stdout.buffer.write(lines)
             lines.clear()
     sys.stdout.buffer.write(lines)
-    sys.stdout.buffer.flush()
+    sync_stream(sys.stdout.buffer)

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from raftpi.config.file import MemberAddress, load_members
 from raftpi.errors import ConfigurationError, KeyProblem, UsageError
+from raftpi.system.durable_file import sync_directory_if_possible
 from raftpi.transport.keys import (
     TRUST_NAME,
     Trust,
@@ -223,6 +224,7 @@ def _make_directory(path: Path) -> None:
     """Create a directory that only its owner can open. Raises KeyProblem."""
     try:
         path.mkdir(mode=0o700, parents=False, exist_ok=True)
+        sync_directory_if_possible(path.parent)
         found = path.stat(follow_symlinks=False)
     except FileNotFoundError as error:
         raise KeyProblem(f"cannot create {path}: {path.parent} does not exist") from error

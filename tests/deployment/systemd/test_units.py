@@ -206,10 +206,26 @@ def test_the_example_ends_its_program_through_the_lock() -> None:
 def test_the_backup_runs_daily_on_each_board_at_another_time() -> None:
     timer = read_unit(BACKUP_TIMER)
     assert timer.one("OnCalendar", "Timer") == "daily"
-    assert timer.one("RandomizedDelaySec", "Timer") == "4h"
-    assert timer.one("Persistent", "Timer") == "yes"
+    assert timer.one("FixedRandomDelay", "Timer") == "yes"
     assert timer.one("WantedBy", "Install") == "timers.target"
     assert BACKUP_TIMER.stem == BACKUP.stem
+
+
+def test_a_backup_begins_within_15_minutes_of_the_boot() -> None:
+    timer = read_unit(BACKUP_TIMER)
+    delays = ("OnStartupSec", "RandomizedDelaySec", "AccuracySec")
+    assert sum(seconds(timer.one(name, "Timer")) for name in delays) < 14 * 60
+    assert not timer.all("Persistent", "Timer")
+
+
+def test_a_backup_is_repeated_only_without_a_majority() -> None:
+    backup = read_unit(BACKUP)
+    final = backup.one("RestartPreventExitStatus").split()
+    assert backup.one("Restart") == "on-failure"
+    assert str(errors.Timeout.exit_code) not in final
+    assert str(errors.Unavailable.exit_code) not in final
+    # If an old copy cannot be deleted, each repetition would add one more.
+    assert "1" in final
 
 
 def test_the_backup_uses_the_configuration_and_cannot_read_data_or_keys(daemon: Unit) -> None:

@@ -4,6 +4,7 @@ import io
 import json
 import os
 import sys
+import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -69,6 +70,34 @@ def values(client: FakeClient) -> dict[bytes, bytes]:
 
 
 # --- backup ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("words", [["backup", "-"], ["export"]])
+def test_output_that_goes_to_a_file_is_synced(
+    client: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: list[str]
+) -> None:
+    path = tmp_path / "keys.jsonl"
+    synced: list[bytes] = []
+    with path.open("w") as file, monkeypatch.context() as patch:
+        patch.setattr(sys, "stdout", file)
+        patch.setattr(
+            "raftpi.cli.output_file.sync_file", lambda _: synced.append(path.read_bytes())
+        )
+        assert main(words) == 0
+    assert synced == [path.read_bytes()]
+
+
+def test_the_deletion_of_a_copy_is_synced(
+    client: Store, run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    save_copy(tmp_path, YEAR_S)
+    counts: list[int] = []
+    monkeypatch.setattr(
+        "raftpi.system.durable_file.sync_directory",
+        lambda path: counts.append(len(list(path.glob("*.gz")))),
+    )
+    assert run("backup", str(tmp_path), "--keep", "1")[0] == 0
+    assert counts == [2, 1]
 
 
 def test_a_backup_is_read_from_a_follower(client: Store, run: Run, tmp_path: Path) -> None:
@@ -160,6 +189,15 @@ status = "tcp://127.0.0.1:7301"
         save_copy(copies, year * YEAR_S)
     assert run("backup", "--config", str(config))[0] == 0
     assert len(list(copies.iterdir())) == 2
+    older = min(copies.iterdir())
+    now_s = time.time()
+    monkeypatch.setattr(time, "time", lambda: now_s)  # midnight must not come between the boots
+    max(copies.iterdir()).unlink()
+    for _ in range(4):
+        assert run("backup", "--config", str(config))[0] == 0
+    assert older.exists()
+    assert run("backup", "--config", str(config), "--keep", "2")[0] == 0
+    assert not older.exists()
 
 
 @pytest.mark.parametrize(

@@ -487,3 +487,12 @@ def test_the_steps_for_a_new_card_bring_no_removed_key_back(run, target, config,
     assert len(new) == 2
     assert {key.public for key in (*after.nodes, *after.clients)} == kept | new
     assert {client.name for client in after.clients} == {"pi1", "pi2", "pi3", "ben", name}
+
+
+def test_the_name_of_a_new_key_set_is_synced(
+    run: Run, config: str, target: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced: list[Path] = []
+    monkeypatch.setattr("raftpi.system.durable_file.sync_directory", synced.append)
+    assert run("keys", "make", str(target), "--config", config)[0] == 0
+    assert target.parent in synced

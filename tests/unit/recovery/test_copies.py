@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.recovery.copies import Choice, choose, copies_in, forgotten_in, newest_age_s
+from raftpi.recovery.copies import Choice, Copy, choose, copies_in, forgotten_in, newest_age_s
 from tests.unit.recovery.saved_copies import CLUSTER, DAY_S, YEAR_S, save_copy
 
 NOW_S = 1_800_000_000
@@ -91,3 +91,34 @@ def test_an_unfinished_copy_is_forgotten_also_with_a_date_in_the_future(tmp_path
         path.touch()
         os.utime(path, (NOW_S + days * DAY_S,) * 2)
     assert {path.suffix for path in forgotten_in(tmp_path, NOW_S)} == {".-2", ".2"}
+
+
+@pytest.mark.parametrize(
+    ("days", "damaged", "kept"),
+    [
+        pytest.param([1, 2, 3, 4, 5], None, [2, 3, 4], id="every night"),
+        pytest.param([1, 8, 8, 15, 15, 15, 15, 15], None, [0, 2, 5, 6, 7], id="many boots"),
+        pytest.param([1, 1, 1, 1, 1], None, [2, 3, 4], id="the clock stands"),
+        pytest.param([900, 1, 2, 3], None, [1, 2, 3], id="the clock was ahead"),
+        pytest.param([1, 1, 2, 2, 2, 2], 1, [0, 1, 3, 4, 5], id="a day's last is damaged"),
+    ],
+)
+def test_the_last_copy_of_each_day_stays_too(
+    days: list[int], damaged: int | None, kept: list[int]
+) -> None:
+    copies: list[Copy] = []
+    for revision, day in enumerate(days):
+        now_s = day * DAY_S + revision
+        choice = choose(
+            copies,
+            cluster_id=CLUSTER,
+            revision=revision,
+            keep=3,
+            day_count=3,
+            now_s=now_s,
+            is_whole=lambda path: path.name != str(damaged),
+        )
+        copies = [copy for copy in copies if copy.path not in choice.surplus]
+        path = Path(str(revision))
+        copies.append(Copy(path=path, made_s=now_s, cluster_id=CLUSTER, revision=revision))
+    assert [copy.revision for copy in copies] == kept
