@@ -27,3 +27,23 @@ def test_a_file_is_created_kept_and_corrected(ansible, tmp_path):
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"b", 0o755)
     assert list(path.parent.iterdir()) == [path]
     assert "cannot write" in run("b", dest=str(tmp_path))["msg"]
+
+
+def test_a_rename_and_a_deletion_are_synced_afterwards(ansible, tmp_path):
+    path = tmp_path / "new/file"
+    arguments = tmp_path / "arguments.json"
+    with_trace = f"""
+import os, runpy, sys
+def trace(descriptor):
+    print(os.readlink(f"/proc/self/fd/{{descriptor}}"), os.path.exists("{path}"), file=sys.stderr)
+os.fsync = trace
+runpy.run_path("{ROLE}/library/raftpi_file.py", run_name="__main__")
+"""
+
+    def synced(**given):
+        arguments.write_text(json.dumps({"ANSIBLE_MODULE_ARGS": {"dest": str(path), **given}}))
+        return ansible("python", "-c", with_trace, arguments).stderr.splitlines()
+
+    expected = [f"{path.parent}/.file.part False", f"{path.parent} True", f"{tmp_path} True"]
+    assert synced(content="a")[:3] == expected
+    assert synced(absent=True)[0] == f"{path.parent} False"

@@ -173,3 +173,23 @@ def test_a_floating_address_is_not_taken_for_one_of_the_board(monkeypatch):
     links = [{"ifname": "eth0", "addr_info": [own, floating | {"deprecated": True}]}]
     monkeypatch.setattr(survey, "output", lambda *_: json.dumps(links))
     assert survey.interfaces(False)["eth0"]["addresses"] == ["10.0.0.2/24"]
+
+
+@pytest.mark.parametrize(
+    ("status", "journal", "expected"),
+    [
+        ("install ok installed", "tmp.i", False),
+        ("deinstall ok config-files", "tmp.i", False),
+        ("install ok installed", "0000", True),
+        ("install reinstreq half-installed", "tmp.i", True),
+        ("install ok unpacked", "tmp.i", True),
+        ("hold ok half-configured", "tmp.i", True),
+        ("install ok triggers-pending", "tmp.i", True),
+    ],
+)
+def test_unfinished_work_of_dpkg_is_found(tmp_path, status, journal, expected):
+    assert not survey.has_unfinished_packages(tmp_path)
+    (tmp_path / "status").write_text(f"Package: a\nStatus: {status}\nDescription: unpacked\n")
+    (tmp_path / "updates").mkdir()
+    (tmp_path / "updates" / journal).touch()
+    assert survey.has_unfinished_packages(tmp_path) == expected
