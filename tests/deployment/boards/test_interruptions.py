@@ -1,6 +1,6 @@
 """Each task of an owner is interrupted at a moment that a seed chooses, and run again.
 
-RAFTPI_MOMENTS lists the seeds, such as "0 1 2". With the seed 0, the power fails right after the
+MOMENTS lists the seeds, such as "0 1 2". With the seed 0, the power fails right after the
 end of each task, and nothing is run again.
 """
 
@@ -32,7 +32,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
-SEEDS = [int(word) for word in os.environ.get("RAFTPI_MOMENTS", "1").split()]
+SEEDS = [int(word) for word in os.environ.get("MOMENTS", "1").split()]
 AT_THE_END = 0
 CUT_SHARE = 0.75
 # So a moment may also be inside the next step.
@@ -249,7 +249,7 @@ def interrupt_and_repeat(site, command, task, random):
 @pytest.mark.parametrize("name", TASKS)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_task_is_finished_by_the_same_command(sites, seed, name):
-    print(f"To repeat: RAFTPI_MOMENTS={seed} make service-power PYTEST_ARGS='-k {seed}-{name}'")
+    print(f"To repeat: MOMENTS={seed} make service-power PYTEST_ARGS='-k {seed}-{name}'")
     task = TASKS[name]
     with sites.ready_for(name) as site:
         with task.steps(site) as command:
