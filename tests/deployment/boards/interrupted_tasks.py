@@ -10,6 +10,7 @@ import textwrap
 from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass
+from itertools import dropwhile
 
 from tests.deployment.boards import durability
 from tests.deployment.boards.household import BOARDS, FOURTH, MAKE_BOARDS, wait_for_names
@@ -124,7 +125,8 @@ def drop_service(site):
     site.edit_inventory(re.escape(SERVICE), "")
     site.has_broker = False
     yield APPLY
-    assert not any([*board.path("/etc").rglob("*one-board*")] for board in site.members)
+    for board in site.members:
+        assert board.run("find", "/etc", "-name", "*one-board*", "-o", "-name", "raftpi-*@*") == ""
 
 
 @contextmanager
@@ -144,7 +146,11 @@ def restore(site):
     yield RESTORE
     assert "later" not in site.stored_keys()
     assert site.stored_keys().isdisjoint(site.confirmed_before_last_run - set(saved.split()))
-    site.confirmed.write_text(saved)
+    # From the first write that the new cluster has on, none may be missing.
+    stored = site.stored_keys()
+    later = site.confirmed.read_text().removeprefix(saved).split()
+    kept = dropwhile(lambda key: key not in stored, later)
+    site.confirmed.write_text(saved + "".join(f"{key}\n" for key in kept))
 
 
 @contextmanager

@@ -36,7 +36,7 @@ SEEDS = [int(word) for word in os.environ.get("MOMENTS", "1").split()]
 AT_THE_END = 0
 CUT_SHARE = 0.75
 # So a moment may also be inside the next step.
-LONGEST_DELAY_S = 1.0
+LONGEST_DELAY_S = 3.0
 RUN_LIMIT_S = 900
 # It prints each key that is confirmed. A new board has no raftpi at first.
 WRITER = """
@@ -48,6 +48,13 @@ with Client() as client:
         client.put(key, "")
         print(key + "\\n", end="", flush=True)
         time.sleep(0.3)
+"""
+ENDS_WHEN_PREPARED = """
+import os, sys
+from raftpi.cli.main import main
+from raftpi.recovery import new_cluster
+new_cluster._use_prepared = lambda *_: os._exit(0)
+sys.exit(main())
 """
 
 
@@ -111,13 +118,15 @@ class Site:
                 if writer.poll() is None and FIRST.is_on():
                     FIRST.run("sh", "-c", "pkill --session $(cat /run/writer.pid)")
 
+    def log(self):
+        try:
+            return (self.laptop.clone / "ansible/playbook.log").read_text()
+        except FileNotFoundError:
+            return ""
+
     def steps(self):
         """Return those tasks of Ansible that have changed something in the last command."""
-        try:
-            log = (self.laptop.clone / "ansible/playbook.log").read_text()
-        except FileNotFoundError:
-            return []
-        tasks = re.split(r"(?m)^(?:TASK|RUNNING HANDLER) \[", log)
+        tasks = re.split(r"(?m)^(?:TASK|RUNNING HANDLER) \[", self.log())
         return [task.partition("]")[0] for task in tasks if "\nchanged: " in task]
 
     def run_until(self, command, is_time, delay_s=0, *, cuts_power):
@@ -188,7 +197,7 @@ class Sites:
         self._stack.close()
 
     @contextmanager
-    def ready_for(self, name):
+    def ready_for(self, name, needs):
         if self._site is None or self._site.finished_tasks & {name, "recover"}:
             self.close()
             directory = self._directories.mktemp("site")
@@ -197,7 +206,7 @@ class Sites:
         site = self._site
         self._site = None
         with site.use.watching():
-            for needed in TASKS[name].needs:
+            for needed in needs:
                 if needed not in site.finished_tasks:
                     with TASKS[needed].steps(site) as command:
                         site.laptop.run(command)
@@ -244,6 +253,8 @@ def interrupt_and_repeat(site, command, task, random):
     site.confirmed_before_last_run = set(site.confirmed.read_text().split())
     with site.writing():
         site.laptop.run(command)
+        before = site.confirmed.read_text()
+        wait_until(lambda: site.confirmed.read_text() != before, "the writer goes on", 60)
 
 
 @pytest.mark.parametrize("name", TASKS)
@@ -251,7 +262,7 @@ def interrupt_and_repeat(site, command, task, random):
 def test_a_task_is_finished_by_the_same_command(sites, seed, name):
     print(f"To repeat: MOMENTS={seed} make service-power PYTEST_ARGS='-k {seed}-{name}'")
     task = TASKS[name]
-    with sites.ready_for(name) as site:
+    with sites.ready_for(name, task.needs) as site:
         with task.steps(site) as command:
             if seed == AT_THE_END:
                 cut_after_the_end(site, command)
@@ -261,12 +272,33 @@ def test_a_task_is_finished_by_the_same_command(sites, seed, name):
 
 
 def test_a_backup_is_restored_again_after_make_boards_has_finished_a_restore(sites):
-    with sites.ready_for("restore") as site:
+    with sites.ready_for("second restore", ["install"]) as site:
+        count = len([*FIRST.path("/var/lib/raftpi").glob("set-aside-*")])
         with TASKS["restore"].steps(site):
             site.run_until(RESTORE, lambda: "a new cluster" in str(site.steps()), cuts_power=True)
+            site.assert_one_cluster(site.boot(BOARDS))
+            site.run_until(APPLY, lambda: "Give boards their vote" in site.log(), cuts_power=True)
             site.assert_one_cluster(site.boot(BOARDS))
             site.laptop.run(APPLY)
             site.assert_is_complete(NEW_CLUSTER)
             site.laptop.run(f"{RAFTPI} put later junk; {RESTORE}")
-        assert len([*FIRST.path("/var/lib/raftpi").glob("set-aside-*")]) == 2
+        assert len([*FIRST.path("/var/lib/raftpi").glob("set-aside-*")]) == count + 2
+        site.assert_is_complete(NEW_CLUSTER)
+
+
+def test_a_removal_and_a_recovery_go_on_from_their_shortest_moments(sites):
+    with sites.ready_for("recover", ["install"]) as site:
+        removed = site.members.pop()
+        FIRST.run("raftpi", "member", "remove", removed.name)
+        removed.cut_power()
+        site.edit_inventory(rf"    {removed.name}:\n(      .*\n)+", "")
+        site.laptop.run(f"make boards-remove raftpi_board={removed.name}")
+        assert not any(removed.name in one for one in site.read_all("/etc/raftpi/trusted.toml"))
+
+        with TASKS["recover"].steps(site) as command:
+            FIRST.run("systemctl", "stop", "raftpi")
+            words = ("recover", "--new-cluster", "--lost", BOARDS[1].name)
+            FIRST.run("python3", "-c", ENDS_WHEN_PREPARED, *words)
+            assert FIRST.path("/var/lib/raftpi/identity.new-cluster").exists()
+            site.laptop.run(command)
         site.assert_is_complete(NEW_CLUSTER)

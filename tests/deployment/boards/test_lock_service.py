@@ -33,6 +33,7 @@ def holder(cluster: BoardCluster, leader: int) -> Iterator[int]:
         program.write_text(PROGRAM)
         program.chmod(0o755)
         board.path(f"/etc/systemd/system/{UNIT}").write_text(HEATER.read_text())
+        board.sync()
         board.run("systemctl", "daemon-reload")
         board.run("systemctl", "start", UNIT)
     yield wait_for_holder(cluster)

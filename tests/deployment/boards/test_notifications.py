@@ -82,11 +82,13 @@ def install(owner: Owner, log: Path) -> None:
 def stay_idle(bench: Bench, log: Path) -> None:
     board = bench.boards()[0]
     assert board.path("/var/lib/raftpi-notify/last.json").exists()
+    board.run("systemctl", "stop", "raftpi-backup.timer")  # one is due soon after the boot
     board.run("touch", "/run/before")
     assert messages(bench, log) == []
     assert requests(log, "GET")
     places = ("/var/lib/raftpi-notify", "/var/lib/systemd", "/var/tmp", "/var/cache", "/opt")
     assert board.run("find", *places, "-cnewer", "/run/before") == ""
+    board.run("systemctl", "start", "raftpi-backup.timer")
     assert board.run("journalctl", "--quiet", "--unit", SERVICE) == ""
 
 

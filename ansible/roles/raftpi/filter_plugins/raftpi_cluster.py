@@ -7,6 +7,7 @@ raftpi_initial_status.
 import errno
 import json
 import tomllib
+from contextlib import suppress
 
 # The conditions of a daemon that waits with an empty data directory.
 WAITING = ("lost_memory", "founding")
@@ -47,6 +48,15 @@ def find_board(boards, name, cluster=None):
         if str(name) in _names(one):
             return {field: one[field] for field in ("host", "id", "name")}
     return {}
+
+
+def listed_board(settings_texts, name):
+    """Return what `find_board` does, for a board that only these files raftpi.toml still list."""
+    tables = []
+    for text in settings_texts:
+        with suppress(ValueError):  # the other boards have the same members
+            tables += [table for table in _member_tables(text) if {"id", "name"} <= table.keys()]
+    return find_board([], name, {"members": tables})
 
 
 def without_vote(cluster, boards, verb):
@@ -320,6 +330,7 @@ class FilterModule:
         return {
             "raftpi_cluster": cluster,
             "raftpi_find_board": find_board,
+            "raftpi_listed_board": listed_board,
             "raftpi_without_vote": without_vote,
             "raftpi_removal_error": removal_error,
             "raftpi_failure_tolerance": failure_tolerance,

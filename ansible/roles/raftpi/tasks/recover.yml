@@ -12,6 +12,11 @@
   ignore_unreachable: true
   check_mode: false
 
+# Exit code 12: no data can be read. Without these variables, a run only looks.
+- name: Finish the new cluster of an interrupted run
+  ansible.builtin.include_tasks: finish_new_cluster.yml
+  when: _raftpi_probe.rc | default(0) == 12 and (raftpi_lost | raftpi_list != [] or raftpi_before_failed_entry | bool)
+
 - name: Determine which board has the best data
   ansible.builtin.set_fact:
     raftpi_recovery_state: "{{ raftpi_members | raftpi_recovery_state(hostvars, raftpi_before_failed_entry | bool) }}"

@@ -17,6 +17,20 @@
   ansible.builtin.set_fact:
     raftpi_selected_board: "{{ raftpi_members | raftpi_find_board(raftpi_board, raftpi_cluster) }}"
 
+- name: Find a board whose vote an interrupted run has taken away
+  when: raftpi_selected_board == {}
+  block:
+    - name: Read which boards are still trusted
+      ansible.builtin.command: cat /etc/raftpi/raftpi.toml
+      register: _raftpi_settings
+      changed_when: false
+      failed_when: false
+      check_mode: false
+
+    - name: Find the board among them
+      ansible.builtin.set_fact:
+        raftpi_selected_board: "{{ ansible_play_hosts | map('extract', hostvars, ['_raftpi_settings', 'stdout']) | raftpi_listed_board(raftpi_board) }}"
+
 - name: Check that there is such a board
   ansible.builtin.assert:
     that: raftpi_selected_board != {}

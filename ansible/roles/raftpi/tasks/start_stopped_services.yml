@@ -25,7 +25,7 @@
 # A board with data starts as it is, so that the cluster works before anything is changed. If its
 # address has changed, it would wait for the old one.
 - name: Start the board
-  when: not raftpi_is_new and raftpi_survey.units['raftpi.service'].ActiveState != 'active' and not raftpi_has_new_identity
+  when: not raftpi_is_new and raftpi_survey.units['raftpi.service'].ActiveState != 'active' and not raftpi_has_new_identity and not raftpi_awaits_rejoin
   block:
     - name: Start raftpi
       ansible.builtin.systemd_service:
@@ -46,7 +46,7 @@
   ansible.builtin.import_tasks: apply_units.yml
   vars:
     raftpi_units_now: >-
-      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + ['strip', 'notify'])
+      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + ['strip', 'notify'] + ['daemon'] * raftpi_awaits_rejoin)
       + raftpi_unit_differences | rejectattr('is_on') | rejectattr('service', 'equalto', 'notify') }}
 
 - name: Note that a new board is complete
