@@ -95,7 +95,6 @@ def remove_board(site):
     assert not any(FOURTH.name in text for text in site.read_all("/etc/raftpi/trusted.toml"))
     assert FOURTH.run("systemctl", "list-units", "--no-legend", "--state=running", "raftpi*") == ""
     site.edit_inventory(rf"    {FOURTH.name}:\n(      .*\n)+", "")
-    FOURTH.remove()
 
 
 @contextmanager

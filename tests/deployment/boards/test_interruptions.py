@@ -1,7 +1,7 @@
 """Each task of an owner is interrupted at a moment that a seed chooses, and run again.
 
-MOMENTS lists the seeds, such as "0 1 2". With the seed 0, the power fails right after the
-end of each task, and nothing is run again.
+After that the power fails once more. The variable SEED chooses other moments. With MOMENTS=2, the
+repeated command is interrupted too, and with MOMENTS=0 only the cut after the end is left.
 """
 
 import json
@@ -32,11 +32,11 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
-SEEDS = [int(word) for word in os.environ.get("MOMENTS", "1").split()]
-AT_THE_END = 0
+SEED = int(os.environ.get("SEED", "1"))
+MOMENT_COUNT = int(os.environ.get("MOMENTS", "1"))
 CUT_SHARE = 0.75
 # So a moment may also be inside the next step.
-LONGEST_DELAY_S = 3.0
+LONGEST_DELAY_S = 1.5
 RUN_LIMIT_S = 900
 # It prints each key that is confirmed. A new board has no raftpi at first.
 WRITER = """
@@ -47,7 +47,7 @@ with Client() as client:
         key = f"confirmed/{uuid.uuid4().hex}"
         client.put(key, "")
         print(key + "\\n", end="", flush=True)
-        time.sleep(0.3)
+        time.sleep(1)
 """
 ENDS_WHEN_PREPARED = """
 import os, sys
@@ -134,9 +134,7 @@ class Site:
         (self.laptop.clone / "ansible/playbook.log").unlink(missing_ok=True)
         boards = self.running()
         with self.laptop.start(f"export PYTHONUNBUFFERED=1\n{command}") as terminal:
-            wait_until(
-                lambda: is_time() or not terminal.is_running(0.05), "it is time", RUN_LIMIT_S
-            )
+            wait_until(lambda: is_time() or not terminal.is_running(0.1), "it is time", RUN_LIMIT_S)
             # The number of steps depends a little on which boards lead and hold.
             assert is_time() or terminal.finish() == 0, terminal.text[-6000:]
             time.sleep(delay_s)  # noqa: TID251  # the moment of the fault
@@ -228,19 +226,9 @@ def sites(bench, tmp_path_factory):
     sites.close()
 
 
-def cut_after_the_end(site, command):
+def interrupt(site, command, task, random):
     boards = site.running()
-    with site.writing():
-        site.laptop.run(command)
-        print(f"Moment: a power cut after all {len(site.steps())} steps")
-        durability.assert_a_cut_changes_no_file(site.bench, boards)
-    site.assert_one_cluster(site.boot(boards))
-    FIRST.run("raftpi", "put", "majority", "back", "--timeout=50")
-
-
-def interrupt_and_repeat(site, command, task, random):
-    boards = site.running()
-    step = random.randint(1, task.step_count)
+    step = random.randint(1, max(1, task.step_count // MOMENT_COUNT))
     delay_s = random.uniform(0, LONGEST_DELAY_S)
     cuts_power = random.random() < CUT_SHARE
     with site.writing():
@@ -250,25 +238,31 @@ def interrupt_and_repeat(site, command, task, random):
     site.assert_one_cluster(site.boot(boards) if cuts_power else set())
     if not task.makes_cluster:
         FIRST.run("raftpi", "put", "majority", "back", "--timeout=50")
+
+
+def finish(site, command):
     site.confirmed_before_last_run = set(site.confirmed.read_text().split())
     with site.writing():
         site.laptop.run(command)
         before = site.confirmed.read_text()
         wait_until(lambda: site.confirmed.read_text() != before, "the writer goes on", 60)
+    print(f"Moment: a power cut after the last {len(site.steps())} steps")
 
 
 @pytest.mark.parametrize("name", TASKS)
-@pytest.mark.parametrize("seed", SEEDS)
-def test_a_task_is_finished_by_the_same_command(sites, seed, name):
-    print(f"To repeat: MOMENTS={seed} make service-power PYTEST_ARGS='-k {seed}-{name}'")
+def test_a_task_is_finished_by_the_same_command(sites, name):
+    selection = f"PYTEST_ARGS='-k same_command[{name}]'"
+    print(f"To repeat: SEED={SEED} MOMENTS={MOMENT_COUNT} make service-power {selection}")
     task = TASKS[name]
+    random = Random(f"{SEED} {name}")
     with sites.ready_for(name, task.needs) as site:
         with task.steps(site) as command:
-            if seed == AT_THE_END:
-                cut_after_the_end(site, command)
-            else:
-                interrupt_and_repeat(site, command, task, Random(f"{seed} {name}"))
-        site.assert_is_complete(NEW_CLUSTER if task.makes_cluster else ())
+            for _ in range(MOMENT_COUNT):
+                interrupt(site, command, task, random)
+            finish(site, command)
+        durability.assert_a_cut_changes_no_file(site.bench, site.running())
+        site.assert_one_cluster(site.boot(site.members))
+        site.assert_is_complete(may_have=())
 
 
 def test_a_backup_is_restored_again_after_make_boards_has_finished_a_restore(sites):
