@@ -23,7 +23,7 @@ from tests.deployment.boards.household import (
     new_household,
     resolves,
 )
-from tests.deployment.boards.in_use import NEW_CLUSTER, InUse
+from tests.deployment.boards.in_use import CUT_OFF, NEW_CLUSTER, InUse
 from tests.deployment.boards.interrupted_tasks import APPLY, FIRST, RESTORE, TASKS
 from tests.deployment.boards.one_board import use_repository
 from tests.deployment.boards.second_week import RAFTPI
@@ -260,6 +260,8 @@ def test_a_task_is_finished_by_the_same_command(sites, name):
             for _ in range(MOMENT_COUNT):
                 interrupt(site, command, task, random)
             finish(site, command)
+        if MOMENT_COUNT:  # the next boot would start what the command has left stopped
+            site.assert_is_complete(NEW_CLUSTER if task.makes_cluster else CUT_OFF)
         durability.assert_a_cut_changes_no_file(site.bench, site.running())
         site.assert_one_cluster(site.boot(site.members))
         site.assert_is_complete(may_have=())
@@ -270,8 +272,10 @@ def test_a_backup_is_restored_again_after_make_boards_has_finished_a_restore(sit
         count = len([*FIRST.path("/var/lib/raftpi").glob("set-aside-*")])
         with TASKS["restore"].steps(site):
             site.run_until(RESTORE, lambda: "a new cluster" in str(site.steps()), cuts_power=True)
+            assert "The cluster has the keys" not in site.log()
             site.assert_one_cluster(site.boot(BOARDS))
             site.run_until(APPLY, lambda: "Give boards their vote" in site.log(), cuts_power=True)
+            assert "Print the result" not in site.log()
             site.assert_one_cluster(site.boot(BOARDS))
             site.laptop.run(APPLY)
             site.assert_is_complete(NEW_CLUSTER)

@@ -12,10 +12,14 @@
   ignore_unreachable: true
   check_mode: false
 
-# Exit code 12: no data can be read. Without these variables, a run only looks.
+# Only if this run could also make a new one: the lost boards may have returned meanwhile.
 - name: Finish the new cluster of an interrupted run
   ansible.builtin.include_tasks: finish_new_cluster.yml
-  when: _raftpi_probe.rc | default(0) == 12 and (raftpi_lost | raftpi_list != [] or raftpi_before_failed_entry | bool)
+  when:
+    - _raftpi_probe.rc | default(0) == 12 # no data can be read
+    - raftpi_lost | raftpi_list != [] or raftpi_before_failed_entry | bool
+    - raftpi_members | raftpi_unreachable(hostvars) | difference(raftpi_lost | raftpi_list) == []
+    - (raftpi_members | raftpi_recovery_state(hostvars, raftpi_before_failed_entry | bool)).state in ["empty", "lost"]
 
 - name: Determine which board has the best data
   ansible.builtin.set_fact:
