@@ -15,6 +15,7 @@ from raftpi.errors import Refused, UsageError
 from raftpi.one_board import FILE_NAME, installation, units
 from raftpi.one_board.entries import read_entries
 from raftpi.one_board.installation import Change, Kind
+from raftpi.one_board.kept_files import kept_file_warnings
 from raftpi.one_board.warnings import entry_warnings, unusable_unit_warnings
 from raftpi.system.durable_file import replace_file, sync_directory
 
@@ -57,6 +58,7 @@ def apply(arguments: Namespace) -> int:
     if not arguments.dry_run:
         _sync_names()
     warnings = entry_warnings(entries)
+    warnings += kept_file_warnings(entries, board, len(config.members))
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
     if arguments.json:
