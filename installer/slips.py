@@ -1,4 +1,4 @@
-"""Find settings that Ansible drops, because of their indentation or a misspelt `raftpi_`.
+"""Find settings that Ansible drops, because of their indentation, spelling or repetition.
 
 The role cannot see them. It reports the unknown names that do begin with `raftpi_`.
 """
@@ -22,10 +22,15 @@ KINDS = {
     "variables": {"vars": "dropped", "": "own"} | dict.fromkeys(role.VARIABLES, "dropped"),
     "dropped": {"": "dropped"},
     "own": {"": "own"},
+    "services": {"": "own"},
 }
 INDENT = "Put it directly under a board, or under `vars:`, which begins in the column of `hosts:`."
 INDENT_BOARD = "Put it directly under its board, and the board directly under `hosts:`."
 INDENT_FILE = "Write it at the beginning of the line."
+REPEATED = (
+    "is replaced by a later one, so these services or jobs are lost: {}. "
+    f"Write `{entries.VARIABLE}:` once, with all of them below it."
+)
 INDENT_ENTRY = (
     f"is a variable of its own, and no entry of {entries.VARIABLE}. So a service of this name "
     "is not kept on one board. Indent it further, or, if it is your own variable, move it above "
@@ -112,6 +117,29 @@ def _slips(root: Any, used: set[str], *, is_inventory: bool) -> Iterator[tuple[A
             )
         elif meant not in ("", key.value) and kind == "variables" and key.value not in used:
             yield key, f"has no effect. Did you mean {meant}?"
+    for mapping in [root, *(value for _, value, _ in keys)]:
+        for key, lost in _replaced_services(mapping):
+            yield key, REPEATED.format(", ".join(lost))
+
+
+def _replaced_services(mapping: Any) -> Iterator[tuple[Any, list[str]]]:
+    """Yield each raftpi_one_board that a later one replaces, with the names that this lacks."""
+    repeated = [pair for pair in _pairs(mapping) if pair[0].value == entries.VARIABLE]
+    if len(repeated) < 2:
+        return
+    _, last = repeated.pop()
+    if isinstance(last, yaml.ScalarNode) and not _is_empty(last):
+        return  # a template, which may have all names
+    kept = _service_names(last)
+    for key, value in repeated:
+        if lost := _service_names(value) - kept:
+            yield key, sorted(lost)
+
+
+def _service_names(services: Any) -> set[str]:
+    keys = _keys(services, "services", ())
+    names = {key.value.removesuffix(".service") for key, _, kind in keys if kind == "services"}
+    return names - {"<<"}
 
 
 def _keys(node: Any, kind: str, parents: tuple[Any, ...]) -> Iterator[tuple[Any, Any, str]]:

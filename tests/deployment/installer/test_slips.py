@@ -132,3 +132,33 @@ def test_an_unquoted_calendar_is_refused_with_its_right_spelling(settings, calen
     assert str(refusal.value).endswith(f'Write calendar: "{calendar}"')
     find(text.replace(calendar, f'"{calendar}"'))
     inventory.check_syntax()
+
+
+BROKER = "    raftpi_one_board: &first\n      mosquitto: {address: 192.168.1.50}\n      heater:\n"
+
+
+@pytest.mark.parametrize(
+    ("second", "lost"),
+    [
+        ("{dnsmasq: {}}", "heater, mosquitto"),
+        ("", "heater, mosquitto"),
+        ("{mosquitto: {check: secret}}", "heater"),
+        ("{heater.service: {}, mosquitto: {}, dnsmasq: {}}", None),
+        ("{<<: *first, dnsmasq: {}}", None),
+        ("'{{ mine }}'", None),
+    ],
+)
+def test_services_that_a_second_recipe_replaces_are_named(second, lost):
+    found = find(f"{VARS}{BROKER}    raftpi_web: true\n    raftpi_one_board: {second}\n")
+    expected = f"{paths.INVENTORY}, line 8: raftpi_one_board {slips.REPEATED.format(lost)}"
+    assert found == ([expected] if lost else [])
+
+
+def test_each_replaced_recipe_in_group_vars_is_named(home):
+    (home / "group_vars").mkdir()
+    recipes = [f"raftpi_one_board:\r\n  {name}: {{}}\r\n" for name in "abc"]
+    (home / "group_vars/all.yml").write_text("".join(recipes))
+    first, second = find(VARS)
+    assert "line 1: " in first
+    assert "are lost: a." in first
+    assert "are lost: b." in second
