@@ -74,6 +74,8 @@ raftpi:
     # raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC
 
     # Your services and jobs, each on one board at a time: see docs/SERVICES.md.
+    # Files do not move, so mosquitto needs `persistence false`, or old messages return. It then
+    # forgets its messages at each move. That page has the tasks for own.yml.
     # raftpi_one_board:
     #   mosquitto: {address: 192.168.1.50}
     # raftpi_own_tasks: own.yml

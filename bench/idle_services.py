@@ -28,7 +28,7 @@ FILES = {
         """,
     "systemd/system/heater.service": "[Service]\nExecStart=sleep infinity\n",
     "systemd/system/photo-backup.service": "[Service]\nType=oneshot\nExecStart=true\n",
-    "mosquitto/mosquitto.conf": "listener 1883\nallow_anonymous true\n",
+    "mosquitto/mosquitto.conf": "persistence false\nlistener 1883\nallow_anonymous true\n",
 }
 HOLDER = 1
 STANDBY = 2

@@ -38,6 +38,11 @@ OTHER_TASKS = """
 MOVE_LIMIT_S = 150
 
 
+def block(language: str, containing: str) -> str:
+    (found,) = blocks(PAGE, language, containing)
+    return found
+
+
 def use_repository(board):
     """Let apt find the manual's packages without internet."""
     board.path("/etc/apt/sources.list").write_text(

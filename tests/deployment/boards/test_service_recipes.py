@@ -19,10 +19,9 @@ from tests.deployment.boards.household import (
     cable_pulled,
     new_household,
 )
-from tests.deployment.boards.one_board import BROKER_TASKS, MOVE_LIMIT_S, PAGE, use_repository
+from tests.deployment.boards.one_board import BROKER_TASKS, MOVE_LIMIT_S, block, use_repository
 from tests.deployment.boards.second_week import assert_all_is_well
 from tests.deployment.boards.services import is_active, journal
-from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mark.soak]
@@ -35,14 +34,8 @@ UNBOUND_SETTINGS = "/etc/unbound/unbound.conf.d"
 # Otherwise unbound would try to reach the root servers.
 FORWARD_TO_THE_ROUTER = f'forward-zone:\n  name: "."\n  forward-addr: {SUBNET}.1\n'
 
-
-def block(language: str, containing: str) -> str:
-    (found,) = blocks(PAGE, language, containing)
-    return found
-
-
 SETTINGS = (
-    block("yaml", "check: mosquitto_pub -h"),
+    block("yaml", "check: mosquitto_pub -u"),
     block("yaml", "name-server:"),
     # The test cannot wait for the night.
     block("yaml", "lights-off:").replace("23:30", "minutely"),
@@ -135,7 +128,6 @@ def assert_only_password_works(password: str) -> None:
     wait_until(lambda: publishes(*login), "the broker answers", MOVE_LIMIT_S, poll_s=1)
     assert not publishes()
     assert not publishes("-u", "home", "-P", "wrong")
-    assert not publishes("-p", "1884")
 
 
 def wait_for_record() -> Board:

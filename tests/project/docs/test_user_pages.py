@@ -41,8 +41,11 @@ READERS_PATHS = {
     "/etc/msmtprc",
     "/etc/dnsmasq.d/lan.conf",
     "/etc/mosquitto/conf.d/lan.conf",
-    "/etc/mosquitto",
-    "/etc/mosquitto/passwords",
+    "/etc/systemd/system/mosquitto.service.d/recorder.conf",
+    "/etc/systemd/system/mosquitto.service.d/settings.conf",
+    "/run/mosquitto-passwords",
+    "/var/lib/NAME",
+    "/var/lib/mosquitto/mosquitto.db",
     "/etc/mosquitto/users",
     "/etc/unbound/unbound.conf.d/lan.conf",
     "/etc/systemd/system/recorder.service",
@@ -164,7 +167,7 @@ def test_every_make_target_exists() -> None:
 def test_every_playbook_exists() -> None:
     named = set(re.findall(r"\b[\w.-]+\.yml\b", TEXT)) - READERS_FILES
     assert {"site.yml", "inventory.example.yml"} <= named
-    known = {path.name for path in (ROOT / "ansible").rglob("*.yml")}
+    known = {path.name for top in ("ansible", "examples") for path in (ROOT / top).rglob("*.yml")}
     assert named <= known, named - known
 
 
