@@ -29,7 +29,7 @@ INDENT_BOARD = "Put it directly under its board, and the board directly under `h
 INDENT_FILE = "Write it at the beginning of the line."
 REPEATED = (
     "is replaced by a later one, so these services or jobs are lost: {}. "
-    f"Write `{entries.VARIABLE}:` once, with all of them below it."
+    "Write it once, with the content of both."
 )
 INDENT_ENTRY = (
     f"is a variable of its own, and no entry of {entries.VARIABLE}. So a service of this name "
@@ -117,27 +117,33 @@ def _slips(root: Any, used: set[str], *, is_inventory: bool) -> Iterator[tuple[A
             )
         elif meant not in ("", key.value) and kind == "variables" and key.value not in used:
             yield key, f"has no effect. Did you mean {meant}?"
-    for mapping in [root, *(value for _, value, _ in keys)]:
+    for mapping in [root, *(value for _, value, _ in _keys(root, "own", ()))]:
         for key, lost in _replaced_services(mapping):
             yield key, REPEATED.format(", ".join(lost))
 
 
 def _replaced_services(mapping: Any) -> Iterator[tuple[Any, list[str]]]:
-    """Yield each raftpi_one_board that a later one replaces, with the names that this lacks."""
-    repeated = [pair for pair in _pairs(mapping) if pair[0].value == entries.VARIABLE]
-    if len(repeated) < 2:
-        return
-    _, last = repeated.pop()
-    if isinstance(last, yaml.ScalarNode) and not _is_empty(last):
-        return  # a template, which may have all names
-    kept = _service_names(last)
-    for key, value in repeated:
-        if lost := _service_names(value) - kept:
+    """Yield each key that a later one of its name replaces, with the services that this lacks."""
+    last_values = {key.value: value for key, value in _pairs(mapping)}
+    for key, value in _pairs(mapping):
+        if value is last_values[key.value] or key.value == "<<":
+            continue
+        kept = _service_lists(key, last_values[key.value])
+        if any(isinstance(one, yaml.ScalarNode) and not _is_empty(one) for one in kept):
+            continue  # a template, which may have all names
+        if lost := _service_names(_service_lists(key, value)) - _service_names(kept):
             yield key, sorted(lost)
 
 
-def _service_names(services: Any) -> set[str]:
-    keys = _keys(services, "services", ())
+def _service_lists(key: Any, value: Any) -> list[Any]:
+    """Return the values of raftpi_one_board at or below a key, such as `vars`."""
+    if key.value == entries.VARIABLE:
+        return [value]
+    return [inner for name, inner, _ in _keys(value, "own", ()) if name.value == entries.VARIABLE]
+
+
+def _service_names(lists: list[Any]) -> set[str]:
+    keys = [one for services in lists for one in _keys(services, "services", ())]
     names = {key.value.removesuffix(".service") for key, _, kind in keys if kind == "services"}
     return names - {"<<"}
 

@@ -4,7 +4,7 @@
 - name: Check that dnsmasq will run on one board only
   ansible.builtin.assert:
     that: raftpi_one_board.dnsmasq.address is defined
-    fail_msg: Add dnsmasq with an address to raftpi_one_board, or delete this recipe in your tasks
+    fail_msg: Add the name `dnsmasq`, with an address, to raftpi_one_board, or delete this recipe in your tasks
     quiet: true
 
 - name: Install dnsmasq

@@ -20,7 +20,7 @@
   ansible.builtin.copy:
     content: |
       {% for name, value in bridge_settings | dictsort %}
-      {{ name }} = {{ value | to_json(ensure_ascii=false) }}
+      {{ name }} = {{ (value | string if name in ['user', 'password'] else value) | to_json(ensure_ascii=false) }}
       {% endfor %}
     dest: /etc/raftpi-mqtt.toml
     mode: "0600"

@@ -7,6 +7,7 @@ import math
 import signal
 import sys
 import time
+from contextlib import suppress
 
 from raftpi.client import Client, Entry
 from raftpi.errors import RaftpiError
@@ -26,24 +27,27 @@ def switch(is_on: bool) -> None:
     """Replace this by your hardware, such as `relay.value = is_on` with gpiozero."""
 
 
-def read_set_point(client: Client) -> float:
-    """Return the set-point. Raises RaftpiError and ValueError."""
-    entry = client.get(SET_POINT)
-    celsius = float(entry.text) if entry else DEFAULT_CELSIUS
-    if not math.isfinite(celsius):
-        raise ValueError(f"{SET_POINT} is {celsius}")
-    return celsius
+def number_in(entry: Entry | None, default: float) -> float:
+    """Return the value of a key, or the default if it is missing. Raises ValueError."""
+    if entry is None:
+        return default
+    with suppress(ValueError):
+        number = float(entry.text)
+        if math.isfinite(number):
+            return number
+    raise ValueError(f"{entry.key!r} is no number: {entry.value[:40]!r}")
 
 
 def add_step(count: Entry | None) -> str:
     """Return the count after one more step."""
-    before_s = int(count.text) if count else 0
+    before_s = int(number_in(count, 0))
     return str(before_s + STEP_S)
 
 
 def step(client: Client) -> None:
     """Heat for one step if it is too cold, and count it. Raises RaftpiError and ValueError."""
-    celsius = read_set_point(client)
+    celsius = number_in(client.get(SET_POINT), DEFAULT_CELSIUS)
+    number_in(client.get(HEATED_SECONDS), 0)  # or a wrong count would switch the relay on and off
     is_cold = read_temperature() < celsius
     switch(is_cold)
     time.sleep(STEP_S)

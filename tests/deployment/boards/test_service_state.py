@@ -3,6 +3,7 @@
 All services are on the first board before a fault, so that one fault tests all of them.
 """
 
+import json
 import re
 import textwrap
 import time
@@ -249,6 +250,8 @@ def test_a_device_keeps_its_address_and_its_renewal_and_release_are_stored(house
     name = house.devices.add()
     assert len(stored_lease(odd_address)) == 5
     address = house.devices.addresses.pop(name)
+    read_odd_lease = ("raftpi", "get", f"dhcp/{odd_address}", "--json")
+    revision = json.loads(FIRST.run(*read_odd_lease))["revision"]
     move(BOARDS[1], "dnsmasq")
 
     def wait_for_change(*command: str) -> list[str]:
@@ -259,6 +262,7 @@ def test_a_device_keeps_its_address_and_its_renewal_and_release_are_stored(house
         return stored_lease(address)
 
     assert name in wait_for_change("systemd-run", "--unit=device", *house_clients.udhcpc(name))
+    assert json.loads(FIRST.run(*read_odd_lease))["revision"] == revision, "a move writes no lease"
     LAPTOP.run("ip", "address", "add", f"{address}/32", "dev", "eth0")
     try:
         assert name in wait_for_change("systemctl", "kill", "--signal=USR1", "device")

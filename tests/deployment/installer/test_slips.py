@@ -162,3 +162,10 @@ def test_each_replaced_recipe_in_group_vars_is_named(home):
     assert "line 1: " in first
     assert "are lost: a." in first
     assert "are lost: b." in second
+
+
+def test_services_that_a_second_vars_replaces_are_named():
+    second = "  vars:\n    dhcp_router: 192.168.1.1\n"
+    (found,) = find(VARS + BROKER + second)
+    assert found.endswith(f"line 5: vars {slips.REPEATED.format('heater, mosquitto')}")
+    assert find(VARS + second + BROKER) == []
