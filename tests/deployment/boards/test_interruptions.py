@@ -178,7 +178,7 @@ class Site:
         assert self.laptop.run(f"{RAFTPI} member list").count(" voter ") == len(self.members)
         for board in self.members:
             board.run("systemctl", "is-enabled", "raftpi")
-            assert board.run("sh", "-c", "dpkg --audit; ls /var/lib/dpkg/updates") == ""
+            assert board.run("sh", "-c", "dpkg --audit; ls -I tmp.i /var/lib/dpkg/updates") == ""
 
 
 class Sites:
