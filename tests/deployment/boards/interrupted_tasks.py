@@ -179,9 +179,9 @@ class Task:
 
 TASKS = {
     "install": Task(install, 38, needs=(), makes_cluster=True),
-    "upgrade": Task(upgrade, 15),
-    "new_card": Task(new_card, 34),
-    "add_board": Task(add_board, 34),
+    "upgrade": Task(upgrade, 20),
+    "new_card": Task(new_card, 38),
+    "add_board": Task(add_board, 38),
     "remove_board": Task(remove_board, 6, needs=("install", "add_board")),
     "new_keys": Task(new_keys, 24),
     "remove_key": Task(remove_key, 4),

@@ -1,4 +1,4 @@
-"""examples/thermostat with values as people type them."""
+"""examples/thermostat/thermostat.py with values as people type them."""
 
 from types import SimpleNamespace
 

@@ -47,6 +47,7 @@ READERS_PATHS = {
     "/var/lib/NAME",
     "/var/lib/mosquitto/mosquitto.db",
     "/etc/mosquitto/users",
+    "/etc/unbound",
     "/etc/unbound/unbound.conf.d/lan.conf",
     "/etc/systemd/system/recorder.service",
     "/etc/systemd/system/lights-off.service",
