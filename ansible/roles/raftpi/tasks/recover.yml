@@ -19,6 +19,7 @@
     - _raftpi_probe.rc | default(0) == 12 # no data can be read
     - raftpi_lost | raftpi_list != [] or raftpi_before_failed_entry | bool
     - raftpi_members | raftpi_unreachable(hostvars) | difference(raftpi_lost | raftpi_list) == []
+    - raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_probe', raftpi_lost | raftpi_list) == ""
     - (raftpi_members | raftpi_recovery_state(hostvars, raftpi_before_failed_entry | bool)).state in ["empty", "lost"]
 
 - name: Determine which board has the best data
