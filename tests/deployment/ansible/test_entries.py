@@ -81,8 +81,9 @@ def run_role(
     (directory / "raftpi").write_text(COMMAND)
     (directory / "preview").write_text(preview)
     (directory / "result").write_text(result)
-    (directory / "systemctl").write_text("#!/bin/sh\n")
-    (directory / "systemctl").chmod(0o755)
+    for program in ("systemctl", "sync"):
+        (directory / program).write_text("#!/bin/sh\n")
+        (directory / program).chmod(0o755)
     members = [{"host": name, "name": name} for name in ("pi1", "pi2")]
     variables = {
         "raftpi_one_board_command": f"sh {directory}/raftpi {{{{ inventory_hostname }}}}",
