@@ -183,11 +183,11 @@ TASKS = {
     "new_card": Task(new_card, 38),
     "add_board": Task(add_board, 38),
     "remove_board": Task(remove_board, 6, needs=("install", "add_board")),
-    "new_keys": Task(new_keys, 24),
+    "new_keys": Task(new_keys, 30),
     "remove_key": Task(remove_key, 4),
     "drop_service": Task(drop_service, 3),
     "add_service": Task(add_service, 6, needs=("install", "drop_service")),
-    "restore": Task(restore, 9, makes_cluster=True),
+    "restore": Task(restore, 8, makes_cluster=True),
     "timing": Task(timing, 13),
     "recover": Task(recover, 3, makes_cluster=True),
 }
