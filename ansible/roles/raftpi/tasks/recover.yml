@@ -12,7 +12,7 @@
   ignore_unreachable: true
   check_mode: false
 
-# Only if this run could also make a new one: the lost boards may have returned meanwhile.
+# Only if no other board has data: that may have become newer since the interruption.
 - name: Finish the new cluster of an interrupted run
   ansible.builtin.include_tasks: finish_new_cluster.yml
   when:
@@ -20,7 +20,7 @@
     - raftpi_lost | raftpi_list != [] or raftpi_before_failed_entry | bool
     - raftpi_members | raftpi_unreachable(hostvars) | difference(raftpi_lost | raftpi_list) == []
     - raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_probe', raftpi_lost | raftpi_list) == ""
-    - (raftpi_members | raftpi_recovery_state(hostvars, raftpi_before_failed_entry | bool)).state in ["empty", "lost"]
+    - (raftpi_members | raftpi_recovery_state(hostvars, raftpi_before_failed_entry | bool)).state == "empty"
 
 - name: Determine which board has the best data
   ansible.builtin.set_fact:

@@ -45,8 +45,9 @@
 - name: Start, enable and stop units
   ansible.builtin.import_tasks: apply_units.yml
   vars:
+    raftpi_started_later: "{{ ['strip', 'notify', 'daemon'] if raftpi_awaits_rejoin else ['strip', 'notify'] }}"
     raftpi_units_now: >-
-      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + ['strip', 'notify'] + ['daemon'] * raftpi_awaits_rejoin)
+      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + raftpi_started_later)
       + raftpi_unit_differences | rejectattr('is_on') | rejectattr('service', 'equalto', 'notify') }}
 
 - name: Note that a new board is complete
