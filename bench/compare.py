@@ -31,7 +31,6 @@ MakeCluster = Callable[[Path, float, Settings], Cluster]
 # The rows of each profile.
 Plan = dict[str, list[str]]
 SYSTEMS: dict[str, MakeCluster] = {"raftpi": Raftpi, "etcd": Etcd}
-ROUND_COUNT = 5
 ATTEMPT_COUNT = 4
 
 
@@ -99,18 +98,25 @@ def one_round(
 
 
 def compare(
-    systems: dict[str, MakeCluster], plan: Plan, round_count: int, scale: float, limit_s: float
+    systems: dict[str, MakeCluster],
+    plan: Plan,
+    round_count: int | None,
+    scale: float,
+    limit_s: float,
 ) -> Iterator[results.Results]:
     """Print each value, and yield all results after each round.
 
-    No round begins that would end after `limit_s` at the speed of the earlier ones.
+    Without `round_count`, each row has its own. No round begins that would end after `limit_s` at
+    the speed of the earlier ones.
     """
     found: results.Results = {p: {r: {s: {} for s in systems} for r in plan[p]} for p in plan}
     start_s = time.monotonic()
-    for number in range(1, round_count + 1):
+    counts = {row: round_count or ROWS[row].round_count for rows in plan.values() for row in rows}
+    for number in range(1, max(counts.values()) + 1):
         in_order = systems if number % 2 else dict(reversed(systems.items()))
         for profile, rows in plan.items():
-            for row, system, figures in one_round(in_order, PROFILES[profile], rows, scale):
+            due = [row for row in rows if number <= counts[row]]
+            for row, system, figures in one_round(in_order, PROFILES[profile], due, scale):
                 for name, figure in figures.items():
                     found[profile][row][system].setdefault(name, []).append(round(figure, 3))
                 line = _line(profile, row, system, {name: [x] for name, x in figures.items()})
@@ -157,7 +163,7 @@ def main() -> int:
     add("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     add("--profiles", nargs="+", choices=PROFILES, default=list(PROFILES))
     add("--systems", nargs="+", type=named_system, help="raftpi, etcd, or source trees of raftpi")
-    add("--rounds", type=int, default=ROUND_COUNT)
+    add("--rounds", type=int, help="by default 5, and 9 for the rows loss and hand-over")
     add("--scale", type=float, default=1.0, help="multiplies the duration of each row")
     add("--minutes", type=float, default=math.inf, help="leave out rounds that would end later")
     add("--store", action="store_true", help="replace these rows in the results of the manual")
@@ -165,7 +171,7 @@ def main() -> int:
     plan = {p: [r for r in PROFILES[p].rows if r in options.rows] for p in options.profiles}
     rows = [ROWS[name] for names in plan.values() for name in names]
     is_whole = plan == {name: list(profile.rows) for name, profile in PROFILES.items()}
-    if not rows or options.rounds < 1:
+    if not rows or (options.rounds is not None and options.rounds < 1):
         parser.error("these rows, profiles and rounds leave nothing to measure")
     if options.store and (options.systems or options.scale != 1):
         parser.error("--store cannot be used with --systems or --scale")

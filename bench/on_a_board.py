@@ -20,8 +20,8 @@ from subprocess import Popen
 from tempfile import TemporaryDirectory
 
 from bench import results, wifi
-from bench.compare import ROUND_COUNT, SYSTEMS, named_system
-from bench.rows import PROFILES, WIFI_NETWORK
+from bench.compare import SYSTEMS, named_system
+from bench.rows import PROFILES, ROUND_COUNT, WIFI_NETWORK
 from bench.systems.cluster import NODES, Cluster
 from bench.systems.etcd import EtcdAtLeader
 

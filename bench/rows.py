@@ -17,6 +17,9 @@ from bench.run import Run
 from bench.systems.cluster import DEFAULTS, Settings
 from raftpi.storage.wal_writer import CHUNK_SECTORS
 
+ROUND_COUNT = 5
+# With 30 % loss, one round may take six times as long as another, so a median needs more of them.
+LOSS_ROUND_COUNT = 9
 # More than raftpi has between two snapshots.
 MEMORY_PUT_COUNT, MEMORY_CLIENT_COUNT = 25_000, 200
 # raftpi allocates its log once in so many puts, so this cost counts fully.
@@ -123,6 +126,7 @@ class Row(NamedTuple):
     is_fault: bool = False
     needs_own_disk: bool = False
     repeat_count: int = 1
+    round_count: int = ROUND_COUNT
 
 
 EQUAL = Settings(timing="wired")
@@ -133,6 +137,7 @@ SILENT = Row("ms", partial(failover_ms, signal.SIGSTOP), is_fault=True)
 KILLED = Row("ms", partial(failover_ms, signal.SIGKILL), is_fault=True)
 SCANS = Row("ms", partial(weak_links.longest_pause_ms, weak_links.scans), 4, is_fault=True)
 LOSS = Row("ms", partial(weak_links.longest_pause_ms, weak_links.loss), 10, is_fault=True)
+HAND_OVER = Row("s", weak_links.hand_over_s, is_fault=True)
 
 # Neighbours with the same settings and disk share a cluster. A killed node does not come back.
 ROWS = {
@@ -163,8 +168,8 @@ ROWS = {
     "scans": SCANS._replace(settings=NETWORK),
     "scans-wifi": SCANS._replace(settings=WIFI_NETWORK),
     "catch-up": Row("s", weak_links.catch_up_s, settings=WIFI_NETWORK),
-    "loss": LOSS._replace(settings=WIFI_NETWORK),
-    "hand-over": Row("s", weak_links.hand_over_s, settings=WIFI_NETWORK, is_fault=True),
+    "loss": LOSS._replace(settings=WIFI_NETWORK, round_count=LOSS_ROUND_COUNT),
+    "hand-over": HAND_OVER._replace(settings=WIFI_NETWORK, round_count=LOSS_ROUND_COUNT),
     "disk": Row("B", disk_bytes, needs_own_disk=True),
 }
 
