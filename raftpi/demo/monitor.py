@@ -18,7 +18,7 @@ from raftpi.formats.json_documents import NodeView
 from raftpi.health.leader import newest_leader
 from raftpi.health.status_led import HUNG_AFTER_US, Rgb
 from raftpi.led.gpio import LedDriver
-from raftpi.one_board.locations import Boards
+from raftpi.one_board.report.locations import Boards
 from raftpi.status import NodeStatus
 
 # How often the demo updates LEDs, screen and texts, even if no new status arrives.

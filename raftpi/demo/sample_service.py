@@ -16,8 +16,9 @@ from raftpi.client.core.lease_rules import LockClaim
 from raftpi.client.tools.own_calls import make_lease_call
 from raftpi.demo.services import ServiceMonitor
 from raftpi.errors import RaftpiError
-from raftpi.one_board import PREFIX, calls
-from raftpi.one_board.locations import Boards
+from raftpi.one_board import PREFIX
+from raftpi.one_board.report.locations import Boards
+from raftpi.one_board.rules import calls
 
 NAME = "heater"
 TTL_US = 5_000_000

@@ -35,8 +35,8 @@ from raftpi.demo.text import (
 )
 from raftpi.errors import UsageError
 from raftpi.health.status_led import Rgb, describe, glyph
-from raftpi.one_board.location_texts import Group, card_groups, notes_beside_cards
-from raftpi.one_board.locations import RUNNING_STATES
+from raftpi.one_board.report.location_texts import Group, card_groups, notes_beside_cards
+from raftpi.one_board.report.locations import RUNNING_STATES
 
 # --- Widgets ---
 

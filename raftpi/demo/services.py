@@ -7,10 +7,10 @@ from contextlib import suppress
 from raftpi.client import Client
 from raftpi.client.tools.own_calls import make_call
 from raftpi.errors import RaftpiError
-from raftpi.one_board.holders import PERIOD_S, TIMEOUT_US, Holders, read_holders
-from raftpi.one_board.location_texts import Group
-from raftpi.one_board.location_tracker import LocationTracker
-from raftpi.one_board.locations import Boards, Location
+from raftpi.one_board.report.location_texts import Group
+from raftpi.one_board.report.location_tracker import LocationTracker
+from raftpi.one_board.report.locations import Boards, Location
+from raftpi.one_board.report.lock_reads import PERIOD_S, TIMEOUT_US, Holders, read_holders
 from raftpi.system import clock
 
 

@@ -21,8 +21,9 @@ LONGEST_TIME_S = 3600
 
 
 class Entry(NamedTuple):
-    """`unit` is "" for an address alone. Without `boards`, every member may have the entry.
+    """A service or a job, with its settings.
 
+    `unit` is "" for an address alone. Without `boards`, every member may have the entry.
     `prefer` is the board to which a service or an address returns.
     """
 

@@ -12,18 +12,25 @@ from raftpi.client import Client
 from raftpi.client.tools.own_calls import make_lease_call
 from raftpi.config.file import Config
 from raftpi.errors import RaftpiError, UsageError
-from raftpi.one_board.activation import STOPPED_BY_OWNER, TOLD_TO_STOP, Activation, Cause, Phase
-from raftpi.one_board.address import Address
-from raftpi.one_board.calls import Call
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.holder import HOLDS, Holder, State
-from raftpi.one_board.interfaces import Board, HeldLock
-from raftpi.one_board.kill_timer import KillTimer
-from raftpi.one_board.lock_request import LockRequest
-from raftpi.one_board.record import Record, record_path, write_record
-from raftpi.one_board.shell_check import ShellCheck
-from raftpi.one_board.systemd_unit import SystemdUnit
-from raftpi.one_board.wish_follower import WishFollower
+from raftpi.one_board.network.address import Address
+from raftpi.one_board.record_file import record_path, write_record
+from raftpi.one_board.rules.activation import (
+    STOPPED_BY_OWNER,
+    TOLD_TO_STOP,
+    Activation,
+    Cause,
+    Phase,
+)
+from raftpi.one_board.rules.calls import Call
+from raftpi.one_board.rules.holder import HOLDS, Holder, State
+from raftpi.one_board.rules.interfaces import Board, HeldLock
+from raftpi.one_board.rules.lock_request import LockRequest
+from raftpi.one_board.rules.record import Record
+from raftpi.one_board.rules.wish_follower import WishFollower
+from raftpi.one_board.systemd.fenced_unit import SystemdUnit
+from raftpi.one_board.systemd.kill_timer import KillTimer
+from raftpi.one_board.systemd.shell_check import ShellCheck
 from raftpi.one_board.wishes import StoppedByOwner
 from raftpi.system import clock
 from raftpi.system.systemd import SystemdNotifier, send_datagram, watchdog_us

@@ -12,10 +12,10 @@ from raftpi.client import AsyncClient
 from raftpi.client.tools.own_calls import make_async_call
 from raftpi.errors import RaftpiError
 from raftpi.formats.json_documents import Document, NodeView
-from raftpi.one_board.holders import PERIOD_S, TIMEOUT_US, Holders, read_holders
-from raftpi.one_board.location_texts import card_groups, notes_beside_cards
-from raftpi.one_board.location_tracker import LocationTracker
-from raftpi.one_board.locations import Boards, Location
+from raftpi.one_board.report.location_texts import card_groups, notes_beside_cards
+from raftpi.one_board.report.location_tracker import LocationTracker
+from raftpi.one_board.report.locations import Boards, Location
+from raftpi.one_board.report.lock_reads import PERIOD_S, TIMEOUT_US, Holders, read_holders
 
 EVENT_COUNT = 50
 

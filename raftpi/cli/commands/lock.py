@@ -93,7 +93,8 @@ def _run_with_lock(arguments: "Namespace", guard: Guard) -> int:
 
 
 def _run_once(arguments: "Namespace", guard: Guard) -> int:
-    from raftpi.one_board import PREFIX, calendar, job
+    from raftpi.one_board import PREFIX
+    from raftpi.one_board.jobs import calendar, job
 
     job.new_run(arguments.calendar)  # refuses a wrong one
     if misreading := calendar.misreading(arguments.calendar):

@@ -96,7 +96,7 @@ def _entry_problems(
 ) -> list[Problem]:
     if not path.exists():
         return []
-    from raftpi.one_board.problems import entry_problems
+    from raftpi.one_board.report.problems import entry_problems
 
     cluster = find()
     with open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key) as client:
@@ -106,7 +106,7 @@ def _entry_problems(
 def _unit_problems(config: Config, path: Path) -> list[Problem]:
     if not path.exists():
         return []
-    from raftpi.one_board.comparison import unit_problems
+    from raftpi.one_board.report.comparison import unit_problems
 
     return unit_problems(path, config.me.name)
 
@@ -114,7 +114,7 @@ def _unit_problems(config: Config, path: Path) -> list[Problem]:
 def _entries_report(path: Path) -> ReportStatus:
     if not path.exists():
         return ReportStatus(entries_digest=NO_ENTRIES)
-    from raftpi.one_board.comparison import entries_report
+    from raftpi.one_board.report.comparison import entries_report
 
     return entries_report(path)
 

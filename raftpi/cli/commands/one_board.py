@@ -12,11 +12,13 @@ from raftpi.cli.output import print_json, print_line, print_note
 from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import load_config
 from raftpi.errors import Refused, UsageError
-from raftpi.one_board import FILE_NAME, installation, units
+from raftpi.one_board import FILE_NAME
 from raftpi.one_board.entries import read_entries
-from raftpi.one_board.installation import Change, Kind
-from raftpi.one_board.kept_files import kept_file_warnings
-from raftpi.one_board.warnings import entry_warnings, unusable_unit_warnings
+from raftpi.one_board.install import installation
+from raftpi.one_board.install.installation import Change, Kind
+from raftpi.one_board.install.kept_files import kept_file_warnings
+from raftpi.one_board.install.warnings import entry_warnings, unusable_unit_warnings
+from raftpi.one_board.systemd import unit_files
 from raftpi.system.durable_file import replace_file, sync_directory
 
 INSTALLED = Path(DEFAULT_PATH).with_name(FILE_NAME)
@@ -83,7 +85,7 @@ def remove(_: Namespace) -> int:
 
 def _sync_names() -> None:
     """Make deletions durable, and the links that `systemctl enable` has made. Raises OSError."""
-    for directory in [INSTALLED.parent, units.DIRECTORY, *units.DIRECTORY.glob("*")]:
+    for directory in [INSTALLED.parent, unit_files.DIRECTORY, *unit_files.DIRECTORY.glob("*")]:
         if directory.is_dir():
             sync_directory(directory)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.one_board.installation import Kind
+from raftpi.one_board.install.installation import Kind
 from tests.deployment.ansible.conftest import Run
 from tests.deployment.ansible.paths import ROLE, ROOT, load
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from raftpi.one_board import units
 from raftpi.one_board.entries import Entry
+from raftpi.one_board.systemd import unit_files
 from tests.deployment.boards.bench.board import Board
 from tests.support.waiting import wait_until
 
@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
 BOARD = Board(30)
 RELAY = Entry("relay", "relay.service", stop_s=3)
-OWN = units.Units("relay")
+OWN = unit_files.Units("relay")
 EVENTS = "/var/events"
 FOLLOWS = "BindsTo=relay.service\nAfter=relay.service"
 LONGER_THAN_STOP_S = 5
@@ -38,14 +38,14 @@ def board(bench):
 
 
 def order_of_ends(stop, *, second, second_stop_s, of_relay=""):
-    files = units.wanted_files(RELAY, BOARD.name, "wired")
+    files = unit_files.wanted_files(RELAY, BOARD.name, "wired")
     files[OWN.holder] += "[Service]\nType=exec\nExecStart=\nExecStart=sleep infinity\n"
     files[OWN.holder] += "SupplementaryGroups=\nWatchdogSec=0\nRestart=no\n"
     files[OWN.fence] += f"ExecStopPost=sh -c 'echo fence >> {EVENTS}'\n"
     files["relay.service"] = unit("relay", of_relay, 0.5)
     files["second.service"] = unit("second", second, second_stop_s)
     for name, text in files.items():
-        path = BOARD.path(str(units.DIRECTORY / name))
+        path = BOARD.path(str(unit_files.DIRECTORY / name))
         path.parent.mkdir(exist_ok=True)
         path.write_text(text)
     BOARD.path(EVENTS).write_text("")

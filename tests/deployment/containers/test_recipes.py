@@ -109,7 +109,7 @@ class Service:
     def warning(self):
         call = f"container_warning('{self.recipe.name}.service')"
         return self.machine.run(
-            f'python3 -c "from raftpi.one_board.containers import *; print({call})"'
+            f'python3 -c "from raftpi.one_board.install.containers import *; print({call})"'
         ).strip()
 
     def processes(self):

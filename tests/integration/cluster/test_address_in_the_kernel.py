@@ -8,8 +8,8 @@ from contextlib import closing
 import pytest
 
 from bench.wifi import CABLE, Network, address
-from raftpi.one_board import arp, netdevice
-from raftpi.one_board.address import Address
+from raftpi.one_board.network import arp, netdevice
+from raftpi.one_board.network.address import Address
 from raftpi.system import clock
 from tests.support.waiting import wait_until
 

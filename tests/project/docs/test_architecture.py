@@ -3,18 +3,26 @@
 import re
 import tomllib
 
+import pytest
+
 from tests import ROOT
 
 PAGE = (ROOT / "docs" / "ARCHITECTURE.md").read_text(encoding="utf-8")
 PACKAGE = ROOT / "raftpi"
 
 
-def test_the_table_has_the_layers_of_the_contract() -> None:
+@pytest.mark.parametrize(
+    ("contract", "head"),
+    [("Layers", "layer | purpose"), ("Layers of services and jobs", "part | content")],
+)
+def test_the_table_has_the_layers_of_the_contract(contract, head) -> None:
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     contracts = {one["name"]: one for one in settings["tool"]["importlinter"]["contracts"]}
-    layers = [set(row.split(" | ")) for row in contracts["Layers"]["layers"] if row != "__main__"]
-    rows = PAGE.partition("---|---\n")[2].partition("\n\n")[0].splitlines()
-    assert [set(re.findall(r"`(\w+)", row.partition(" | ")[0])) for row in rows] == layers
+    layers = [set(row.split(" | ")) for row in contracts[contract]["layers"] if row != "__main__"]
+    rows = PAGE.partition(f"{head}\n---|---\n")[2].partition("\n\n")[0].splitlines()
+    assert [
+        set(re.findall(r"`(?:one_board/)?(\w+)", row.partition(" | ")[0])) for row in rows
+    ] == layers
 
 
 def test_every_path_and_link_exists() -> None:

@@ -11,7 +11,7 @@ from raftpi.cli.commands.status import HEAD
 from raftpi.config.schema import KEYS
 from raftpi.formats.json_documents import status_document
 from raftpi.health import status_led
-from raftpi.one_board.units import Units
+from raftpi.one_board.systemd.unit_files import Units
 from raftpi.status import NodeStatus
 from tests import ROOT
 from tests.project.docs.pages import pages

@@ -7,7 +7,7 @@ import pytest
 
 from raftpi.client import Offline
 from raftpi.health.replicas import Comparison, Replica
-from raftpi.one_board.holders import Holders, Holding
+from raftpi.one_board.report.lock_reads import Holders, Holding
 from raftpi.status import ProblemStatus, ReportStatus
 from raftpi.system import clock
 from raftpi.transport.resolver import look_up, name_problem

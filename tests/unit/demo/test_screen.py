@@ -16,7 +16,7 @@ from raftpi.demo.screen import AutoHeightText, DemoScreen, NodePanel, Prompt
 from raftpi.demo.text import USAGE
 from raftpi.errors import Unavailable
 from raftpi.local_cluster.processes import DaemonDied
-from raftpi.one_board.holders import Holders, Holding
+from raftpi.one_board.report.lock_reads import Holders, Holding
 from tests.support.fake_feeds import FakeSession, make_status
 from tests.support.soak import soak_except
 

@@ -4,8 +4,8 @@ import pytest
 
 from raftpi.demo.screen import panel_layout
 from raftpi.demo.services import service_lines
-from raftpi.one_board.location_texts import Group
-from raftpi.one_board.locations import State
+from raftpi.one_board.report.location_texts import Group
+from raftpi.one_board.report.locations import State
 
 GROUPS = [Group(State.RUNNING, "runs here", ("mosquitto", "unbound", "heater", "node-red"))]
 

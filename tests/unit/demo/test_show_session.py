@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 from raftpi.demo import show_session
-from raftpi.one_board.locations import Boards
+from raftpi.one_board.report.locations import Boards
 
 
 def test_boards_count_as_gone_only_after_time_to_connect_again(monkeypatch):

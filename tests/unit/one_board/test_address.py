@@ -6,8 +6,9 @@ from ipaddress import IPv4Address, IPv4Network
 
 import pytest
 
-from raftpi.one_board import arp, netdevice
-from raftpi.one_board.address import LATE_S, Address
+from raftpi.one_board.network import arp, netdevice
+from raftpi.one_board.network.address import Address
+from raftpi.one_board.rules.timing import ADDRESS_LATE_S
 from raftpi.system import clock
 
 ADDRESS = IPv4Address("192.168.1.50")
@@ -145,7 +146,7 @@ def test_the_address_never_outlasts_the_lock(kernel, address):
             kernel.linked = set(chance.sample(sorted(MACS), chance.randint(0, 2)))
         address.keep(max(0, lock_end_s - kernel.now_s))
         assert len(kernel.expires_at_s) <= 1
-        assert all(end_s + LATE_S <= lock_end_s for end_s in kernel.expires_at_s.values())
+        assert all(end_s + ADDRESS_LATE_S <= lock_end_s for end_s in kernel.expires_at_s.values())
     assert kernel.added_count > 100
 
 

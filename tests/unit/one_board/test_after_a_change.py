@@ -4,9 +4,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftpi.one_board import edits, retry
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.record import Record, record_path, write_record
+from raftpi.one_board.install import edits, verify
+from raftpi.one_board.record_file import record_path, write_record
+from raftpi.one_board.rules.record import Record
 
 
 @pytest.mark.parametrize(("failure", "is_restarted"), [("", True), ("bad-setting", False)])
@@ -32,8 +33,8 @@ def test_the_wait_for_a_holder_that_never_answers_ends(monkeypatch, tmp_path, ca
             clock.now_us.return_value += 3_600_000_000
 
     clock = Mock(now_us=Mock(return_value=1), sleep=Mock(side_effect=sleep))
-    monkeypatch.setattr(retry, "clock", clock)
-    monkeypatch.setattr(retry, "time", clock)
-    monkeypatch.setattr(retry, "systemctl", Mock())
-    retry.retry_and_wait([Entry("heater")], config)
+    monkeypatch.setattr(verify, "clock", clock)
+    monkeypatch.setattr(verify, "time", clock)
+    monkeypatch.setattr(verify, "systemctl", Mock())
+    verify.retry_and_wait([Entry("heater")], config)
     clock.sleep.assert_called_once()

@@ -7,9 +7,9 @@ import pytest
 from raftpi.config.report_file import Report, read_report, write_report
 from raftpi.health.cluster_health import assess
 from raftpi.health.entries import NO_ENTRIES
-from raftpi.one_board import units
-from raftpi.one_board.comparison import entries_report, unit_problems
 from raftpi.one_board.entries import read_entries
+from raftpi.one_board.report.comparison import entries_report, unit_problems
+from raftpi.one_board.systemd import unit_files
 from raftpi.status import ReportStatus, pack_status, unpack_status
 from tests.support.fake_feeds import make_status
 
@@ -118,13 +118,13 @@ def test_the_report_carries_the_digest_and_an_older_one_has_none(tmp_path):
 
 
 def test_entries_without_their_units_are_named(path, tmp_path, monkeypatch):
-    monkeypatch.setattr(units, "DIRECTORY", tmp_path)
+    monkeypatch.setattr(unit_files, "DIRECTORY", tmp_path)
     for entry in read_entries(path):
-        for name, text in units.wanted_files(entry, "pi3", "wired").items():
+        for name, text in unit_files.wanted_files(entry, "pi3", "wired").items():
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).write_text(text)
     assert unit_problems(path, "pi3") == []
-    (tmp_path / units.Units("mosquitto").guard).unlink()
+    (tmp_path / unit_files.Units("mosquitto").guard).unlink()
     (problem,) = unit_problems(path, "pi3")
     assert problem.id == "entries_not_installed:pi3"
     assert problem.reason.endswith("for mosquitto")

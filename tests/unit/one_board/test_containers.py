@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from raftpi.one_board import containers
+from raftpi.one_board.install import containers
 from tests.project.docs.blocks import blocks
 
 OUTLASTS = "can outlast the unit"

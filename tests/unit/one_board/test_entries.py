@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from raftpi.errors import ConfigurationError
-from raftpi.one_board import units
 from raftpi.one_board.entries import Entry, check_boards, parse_entries
+from raftpi.one_board.systemd import unit_files, unit_state
 from tests import ROOT
 
 AS_TOML = runpy.run_path(ROOT / "ansible/roles/raftpi/filter_plugins/raftpi_variables.py")[
@@ -78,7 +78,7 @@ def test_the_preferred_board_must_be_a_member():
 
 def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
     entry = Entry("a", "a.service", boards=("pi1",))
-    assert [*units.wanted_files(entry, "pi2", "wired")] == [units.Units("a").guard]
+    assert [*unit_files.wanted_files(entry, "pi2", "wired")] == [unit_files.Units("a").guard]
 
 
 @pytest.mark.parametrize(
@@ -93,5 +93,5 @@ def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
     ],
 )
 def test_a_name_that_stands_for_another_service_is_refused(monkeypatch, shown, said):
-    monkeypatch.setattr(units, "systemctl", lambda *_: shown)
-    assert units.misnamed("a.service") == (said and f"{said}. Make that the entry")
+    monkeypatch.setattr(unit_state, "systemctl", lambda *_: shown)
+    assert unit_state.misnamed("a.service") == (said and f"{said}. Make that the entry")

@@ -4,11 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftpi.one_board import problems, retry
-from raftpi.one_board.activation import Cause, Outcome
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.failures import Failure, Failures, Finding, FindingKind
-from raftpi.one_board.record import Record, read_record, record_path, write_record
+from raftpi.one_board.install import verify
+from raftpi.one_board.record_file import read_record, record_path, write_record
+from raftpi.one_board.report import problems
+from raftpi.one_board.rules.activation import Cause, Outcome
+from raftpi.one_board.rules.failures import Failure, Failures, Finding, FindingKind
+from raftpi.one_board.rules.record import Record
 from raftpi.system import clock
 
 SECOND_US = 1_000_000
@@ -98,17 +100,17 @@ def test_verify_reloads_only_holders_with_a_record_and_waits_for_their_answer(co
     write_record(path, Record(0, 0, ()))
     calls = []
     answers = [(0, 0), (clock.now_us() + MINUTE_US, 1 << 62), (clock.now_us() + MINUTE_US, 0)]
-    monkeypatch.setattr(retry, "systemctl", lambda *words, **_: calls.append(words))
+    monkeypatch.setattr(verify, "systemctl", lambda *words, **_: calls.append(words))
     monkeypatch.setattr(
-        retry.time, "sleep", lambda _: write_record(path, Record(*answers.pop(0), ()))
+        verify.time, "sleep", lambda _: write_record(path, Record(*answers.pop(0), ()))
     )
-    retry.retry_and_wait([Entry("heater"), Entry("of-an-older-release")], config)
+    verify.retry_and_wait([Entry("heater"), Entry("of-an-older-release")], config)
     assert calls == [("reload", "raftpi-holder@heater.service")]
     assert answers == []
 
 
 def test_verify_prints_the_state_and_what_still_lasts(config, monkeypatch):
-    monkeypatch.setattr(retry, "properties", lambda *_: ["runs here"])
+    monkeypatch.setattr(verify, "properties", lambda *_: ["runs here"])
     findings = (Finding(FindingKind.FAILS, "over", 0), Finding(FindingKind.CHECK, "lasts", 1 << 62))
     write_record(record_path(config, "heater"), Record(0, 0, findings))
-    assert retry.results([Entry("heater"), Entry("job")], config) == ["heater runs here", "lasts"]
+    assert verify.results([Entry("heater"), Entry("job")], config) == ["heater runs here", "lasts"]

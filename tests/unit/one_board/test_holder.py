@@ -6,9 +6,10 @@ from itertools import pairwise
 import pytest
 
 from raftpi.errors import RaftpiError
-from raftpi.one_board import retry, timing
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.failures import FindingKind
+from raftpi.one_board.install import verify
+from raftpi.one_board.rules import timing
+from raftpi.one_board.rules.failures import FindingKind
 from tests.unit.one_board.rig import Rig
 
 HEATER = Entry("heater", "heater.service")
@@ -203,7 +204,7 @@ def test_make_boards_learns_that_it_has_broken_a_service(fault, kind, said):
     if "passes_check" not in fault:
         holder.unit.crash()
         rig.run(3)
-    rig.verify(timing.longest_start_s(BROKER) + retry.FURTHER_S)
+    rig.verify(timing.longest_start_s(BROKER) + verify.FURTHER_S)
     assert any(said in reason for reason in reasons(rig, kind))
 
 

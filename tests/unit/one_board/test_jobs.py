@@ -11,11 +11,15 @@ import pytest
 
 from raftpi.coordination import LockState
 from raftpi.errors import LockLost, Refused, Unavailable, UsageError
-from raftpi.one_board import calendar, installation, job, problems, units, wishes
+from raftpi.one_board import wishes
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.job import Skipped
-from raftpi.one_board.job_problems import job_problems
-from raftpi.one_board.warnings import entry_warnings
+from raftpi.one_board.install import installation
+from raftpi.one_board.install.warnings import entry_warnings
+from raftpi.one_board.jobs import calendar, job
+from raftpi.one_board.jobs.job import Skipped
+from raftpi.one_board.report import problems
+from raftpi.one_board.report.job_problems import job_problems
+from raftpi.one_board.systemd import unit_files
 from tests.support.programs import need
 
 HOUR_S = 3600
@@ -393,9 +397,9 @@ def test_a_refused_list_of_times_names_the_likely_calendar(cluster, text, likely
 
 
 def test_the_next_times_are_shown_for_new_jobs_only(cluster, monkeypatch, tmp_path):
-    monkeypatch.setattr(units, "DIRECTORY", tmp_path)
+    monkeypatch.setattr(unit_files, "DIRECTORY", tmp_path)
     installed = Entry("old", "old.service", calendar="03:00")
-    for name, text in units.wanted_files(installed, "pi1", "wired").items():
+    for name, text in unit_files.wanted_files(installed, "pi1", "wired").items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
     entries = [

@@ -6,7 +6,7 @@ import sys
 
 PROGRAM = """
 import signal, time
-from raftpi.one_board.kill_timer import KillTimer
+from raftpi.one_board.systemd.kill_timer import KillTimer
 from raftpi.system.clock import now_us
 timer = KillTimer()
 timer.set(now_us() + {after_us})

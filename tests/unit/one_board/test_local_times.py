@@ -8,8 +8,8 @@ import pytest
 
 from raftpi.config.report_file import Report, read_report, write_report
 from raftpi.health.cluster_health import assess
-from raftpi.one_board import calendar
-from raftpi.one_board.comparison import entries_report
+from raftpi.one_board.jobs import calendar
+from raftpi.one_board.report.comparison import entries_report
 from raftpi.status import ProblemStatus, pack_status, unpack_status
 from tests.support.fake_feeds import make_status
 

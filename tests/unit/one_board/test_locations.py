@@ -4,11 +4,9 @@ import pytest
 
 from raftpi.coordination import LeaseState
 from raftpi.formats.json_documents import NodeView
-from raftpi.one_board import timing
-from raftpi.one_board.holders import Holders, Holding
-from raftpi.one_board.location_texts import card_groups, notes_beside_cards, sentence
-from raftpi.one_board.location_tracker import LocationTracker
-from raftpi.one_board.locations import (
+from raftpi.one_board.report.location_texts import card_groups, notes_beside_cards, sentence
+from raftpi.one_board.report.location_tracker import LocationTracker
+from raftpi.one_board.report.locations import (
     SERVICE_LATE_MS,
     Boards,
     Location,
@@ -16,6 +14,8 @@ from raftpi.one_board.locations import (
     locate,
     outdated_problem_ids,
 )
+from raftpi.one_board.report.lock_reads import Holders, Holding
+from raftpi.one_board.rules import timing
 from raftpi.status import ReportStatus
 from tests.support.fake_feeds import make_status
 

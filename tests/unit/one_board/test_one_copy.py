@@ -2,8 +2,8 @@
 
 import pytest
 
-from raftpi.one_board import placement
 from raftpi.one_board.entries import Entry
+from raftpi.one_board.rules import placement
 from tests.support.soak import soak_size
 from tests.unit.one_board.rig import Rig, RigBoard
 

@@ -10,10 +10,11 @@ import pytest
 
 from raftpi.errors import RaftpiError
 from raftpi.one_board import process
-from raftpi.one_board.activation import Cause, Phase
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.holder import State
-from raftpi.one_board.record import Record, record_path
+from raftpi.one_board.record_file import record_path
+from raftpi.one_board.rules.activation import Cause, Phase
+from raftpi.one_board.rules.holder import State
+from raftpi.one_board.rules.record import Record
 from raftpi.one_board.wishes import StoppedByOwner
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.one_board.shell_check import ShellCheck
+from raftpi.one_board.systemd.shell_check import ShellCheck
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.root

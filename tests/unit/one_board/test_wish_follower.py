@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from raftpi.client.core import key_value_calls, lease_calls
-from raftpi.one_board.wish_follower import WishFollower, Write
+from raftpi.one_board.rules.wish_follower import WishFollower, Write
 
 
 def answering(result):

@@ -9,7 +9,7 @@ from starlette.types import Message
 from raftpi.health.cluster_health import ClusterHealth
 from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind
-from raftpi.one_board.holders import Holders, Holding
+from raftpi.one_board.report.lock_reads import Holders, Holding
 from raftpi.status import CommitStatus
 from raftpi.web.gateway import MAX_PENDING_EVENTS, EventStream, EventSubscribers
 from tests.support.fake_cluster import FakeCluster, drill_state

@@ -9,7 +9,7 @@ import pytest
 from raftpi.command import Put
 from raftpi.coordination import Lock, Transaction
 from raftpi.errors import RaftpiError, Refused, Timeout
-from raftpi.one_board.holders import Holders
+from raftpi.one_board.report.lock_reads import Holders
 from raftpi.web import live_data, token_guard
 from tests.support.fake_cluster import drill_state
 from tests.unit.web.guarded import USERS, GuardedGateway

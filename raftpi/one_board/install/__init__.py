@@ -1,0 +1,1 @@
+"""`raftpi one-board apply`, `verify` and `remove`: their steps and their warnings."""

@@ -1,0 +1,58 @@
+"""What `apply` warns of. A warning refuses nothing."""
+
+from collections.abc import Sequence
+
+from raftpi.errors import RaftpiError
+from raftpi.one_board.entries import Entry
+from raftpi.one_board.install.containers import container_warning
+from raftpi.one_board.install.dependents import dependent_warnings
+from raftpi.one_board.jobs import calendar
+from raftpi.one_board.systemd.unit_files import is_installed
+from raftpi.one_board.systemd.unit_state import load_failure, properties
+
+
+def entry_warnings(entries: Sequence[Entry]) -> list[str]:
+    """Return the warnings about the calendars and units of these entries, and dependent units."""
+    warnings = []
+    for entry in entries:
+        if misreading := calendar.misreading(entry.calendar):
+            warnings.append(f"{entry.name}: {misreading}")
+        if not entry.unit:
+            continue
+        try:
+            if warning := container_warning(entry.unit):
+                warnings.append(warning)
+            if warning := _cannot_be_disabled(entry.unit):
+                warnings.append(warning)
+            if not entry.calendar:
+                warnings += dependent_warnings(entry.unit)
+        except (RaftpiError, OSError) as error:
+            warnings.append(f"{entry.unit} could not be examined: {error}")
+    return warnings
+
+
+def unusable_unit_warnings(entries: Sequence[Entry], board: str) -> list[str]:
+    """Return a warning for each unit that this board could not start, though it may still run.
+
+    Raises RaftpiError and OSError.
+    """
+    warnings = []
+    for entry in entries:
+        # In a dry run, a new entry has neither its guard nor its program yet.
+        if not (entry.unit and entry.is_for(board) and is_installed(entry, board)):
+            continue
+        failure = load_failure(entry.unit)
+        if failure is not None:
+            warnings.append(
+                f"{entry.unit} {failure}, so it cannot start; see `systemctl status {entry.name}`"
+            )
+    return warnings
+
+
+def _cannot_be_disabled(unit: str) -> str | None:
+    """Return a warning for a Quadlet that each boot would start without its guard."""
+    state, source, wanted_by = properties(unit, "UnitFileState", "SourcePath", "WantedBy")
+    is_started_at_boot = any(name.endswith(".target") for name in wanted_by.split())
+    if state != "generated" or not source.endswith(".container") or not is_started_at_boot:
+        return None
+    return f"{unit} would start on all boards if you drop its entry. Delete [Install] in {source}"

@@ -1,0 +1,1 @@
+"""Jobs, which run once for each due time."""

@@ -1,0 +1,1 @@
+"""The floating address of a service, in the kernel and on the local network."""

@@ -1,0 +1,117 @@
+"""Keep a holder informed of the owner's wishes, and write its answers to them."""
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+from raftpi.client.core import key_value_calls, lease_calls, watch_calls
+from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.lease_calls import RenewedLeases
+from raftpi.client.core.watch_calls import WatchState
+from raftpi.errors import RaftpiError, Timeout, Unavailable
+from raftpi.one_board.rules import calls
+from raftpi.one_board.rules.calls import REFUSED_US, RETRY_US, TIMEOUT_US, Call
+from raftpi.one_board.wishes import Wishes, key_of, wishes_in
+
+
+class Write(NamedTuple):
+    """A key that expires. With a `revision`, it is written only if it still has that."""
+
+    key: str
+    text: str
+    ttl_us: int
+    revision: int | None
+
+
+class WishFollower:
+    """`wishes` is None until the first answer. `silence` or `refusal` says why a read failed.
+
+    Invariant: `wishes` comes from a linearizable read, and so never goes back in time. The watch
+    only says when to read again.
+    """
+
+    def __init__(self, name: str, on_change: Callable[[], None]) -> None:
+        self.wishes: Wishes | None = None
+        self.silence: str | None = None
+        self.refusal: str | None = None
+        self._name = name
+        self._on_change = on_change
+        self._watch = WatchState(locks=False, prefix=key_of(name).encode(), exact=False, after=0)
+        self._watch.wants_stream = False  # each call may get another connection
+        # Otherwise it asks every second whether its node still answers, at a cost to an idle board.
+        self._watch.answer_us = self._watch.wait_us
+        self._writes: deque[list[Write]] = deque()
+        self._asked_count = 0
+        self._answered_count = 0
+        self._has_news = True
+        self._wake: Callable[[], None] = lambda: None
+
+    # --- for the holder ---------------------------------------------------------------------
+
+    def refresh(self) -> None:
+        """Ask for a read that begins after this call."""
+        self._asked_count += 1
+        self._wake()
+
+    @property
+    def is_fresh(self) -> bool:
+        """Whether `wishes` is from a read that began after the last `refresh`."""
+        return self.wishes is not None and self._answered_count == self._asked_count
+
+    def write(self, *writes: Write) -> None:
+        """Try once to write these keys, each only if the one before was written. Do not wait."""
+        self._writes.append(list(writes))
+        self._wake()
+
+    # --- the calls --------------------------------------------------------------------------
+
+    def calls(self) -> Iterator[Call]:
+        """Yield calls for ever. Make each in turn."""
+        while True:
+            if self._writes:
+                yield self._write
+            elif self._has_news or not self.is_fresh:
+                yield self._read
+            else:
+                yield self._await_news
+
+    def _read(self, caller: Caller, _: RenewedLeases) -> Steps[None]:
+        asked_count = self._asked_count
+        try:
+            keys = yield from key_value_calls.list_all(caller, key_of(self._name), TIMEOUT_US)
+        except (Timeout, Unavailable) as error:
+            self.silence = str(error)
+            self.refusal = None
+            self._on_change()
+            yield from calls.sleep(caller, caller.deadline_us(RETRY_US))
+            return
+        except RaftpiError as error:
+            self.refusal = str(error)
+            self._on_change()
+            yield from calls.sleep(caller, caller.deadline_us(REFUSED_US))
+            return
+        self.wishes = wishes_in(keys, self._name)
+        self.silence = None
+        self.refusal = None
+        self._answered_count = asked_count
+        self._has_news = False
+        self._on_change()
+
+    def _await_news(self, caller: Caller, _: RenewedLeases) -> Steps[None]:
+        self._wake = caller.wake
+        self._has_news = True
+        waiting = watch_calls.next_event(caller, self._watch, None)
+        try:
+            yield from calls.until(lambda: bool(self._writes) or not self.is_fresh, waiting)
+        except RaftpiError:  # the next read says why
+            yield from calls.sleep(caller, caller.deadline_us(RETRY_US))
+
+    def _write(self, caller: Caller, _: RenewedLeases) -> Steps[None]:
+        with suppress(RaftpiError):  # the holder decides anew from what it reads then
+            for key, text, ttl_us, revision in self._writes.popleft():
+                is_written = yield from lease_calls.put(
+                    caller, key.encode(), text.encode(), revision, 0, ttl_us, TIMEOUT_US
+                )
+                if not is_written:
+                    return

@@ -1,0 +1,70 @@
+"""What systemd says about a unit."""
+
+from raftpi.one_board.systemd.unit_files import GUARD_NAME
+from raftpi.system.systemctl import systemctl
+
+_LOAD_FAILURES = {
+    "not-found": "is not installed",
+    "masked": "is masked",
+    "bad-setting": "has a bad setting",
+    "error": "cannot be loaded",
+}
+
+
+def properties(unit: str, *names: str) -> list[str]:
+    """Return these properties of a unit. Raises what `systemctl` does."""
+    found = parse_properties(systemctl("show", f"--property={','.join(names)}", unit))
+    return [found.get(name, "") for name in names]
+
+
+def parse_properties(output: str) -> dict[str, str]:
+    """Return the values by name from what `systemctl show` prints for one unit."""
+    found = {}
+    for line in output.splitlines():
+        name, _, value = line.partition("=")
+        found[name] = value
+    return found
+
+
+def is_stopped(unit: str) -> bool:
+    """Return whether a unit has stopped, and no process of it is left."""
+    state, group = properties(unit, "ActiveState", "ControlGroup")
+    return state in ("inactive", "failed") and not group
+
+
+def is_job(number: str) -> bool:
+    """Return whether the property Job of a unit names one."""
+    return number not in ("", "0")
+
+
+def load_failure(unit: str) -> str | None:
+    """Return why systemd could not start a unit at all. Raises what `systemctl` does."""
+    (state,) = properties(unit, "LoadState")
+    return _LOAD_FAILURES.get(state)
+
+
+def unit_obstacle(unit: str) -> str | None:
+    """Return why this board could not run an entry's `unit` safely, or None if it could."""
+    if not unit:  # an address alone
+        return None
+    state, drop_ins = properties(unit, "LoadState", "DropInPaths")
+    if state != "loaded":
+        return f"the unit {unit} is {'not installed' if state == 'not-found' else state}"
+    if GUARD_NAME not in drop_ins:
+        return "systemd has not read its guard; run `systemctl daemon-reload`"
+    return misnamed(unit)
+
+
+def misnamed(unit: str) -> str | None:
+    """Return why a guard for this name would miss the real service, or None if it would not."""
+    name, kind, parts, wanted, required = properties(
+        unit, "Id", "Type", "ConsistsOf", "Wants", "Requires"
+    )
+    # systemd starts what a unit wants even if the unit's own condition fails.
+    started = {*wanted.split(), *required.split()}
+    for part in sorted(parts.split()):
+        if kind == "oneshot" and part in started and part.endswith(".service"):
+            return f"{unit} starts {part} on every board. Make that the entry"
+    if name != unit:
+        return f"{unit} is another name of {name}. Make that the entry"
+    return None
