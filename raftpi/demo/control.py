@@ -19,6 +19,7 @@ from raftpi.demo.monitor import UPDATE_S, DemoMonitor
 from raftpi.demo.services import ServiceMonitor
 from raftpi.demo.text import (
     Action,
+    Command,
     Control,
     ReadResult,
     WriteResult,
@@ -26,6 +27,7 @@ from raftpi.demo.text import (
     failure_text,
     found_text,
     no_answer_reason,
+    parse_line,
     pending_text,
 )
 from raftpi.errors import RaftpiError, UsageError
@@ -89,6 +91,11 @@ class DemoSession:
         """Return whether the interface must end: on request, or because there was an error."""
         has_crashed = self._monitoring is not None and self._monitoring.done()
         return self._ending.is_set() or self.failure is not None or has_crashed
+
+    def parse(self, line: str) -> Command | None:
+        """Return the command in a typed line, or None if it is blank. Raises UsageError."""
+        leader = self.monitor.leader()
+        return parse_line(line, self.names, None if leader is None else leader.id)
 
     def run_command(self, command: TextCommand) -> "Future[str]":
         """Run a command for keys and values. The future returns the answer and never raises."""
@@ -264,7 +271,7 @@ class Actions:
         self._has_watchdog = not self._has_watchdog
         if self._has_watchdog:
             return "watchdog on: killed nodes are restarted automatically"
-        return "watchdog off: killed nodes stay down; r restarts them"
+        return "watchdog off: killed nodes stay down until `restart NODE`"
 
     def _kill(self, node_id: int) -> str:
         name = self._names[node_id]
@@ -273,7 +280,9 @@ class Actions:
             return f"{name} was not running"
         self._forget_faults(node_id)
         self._killed.add(node_id)
-        return f"{name} killed; {'the watchdog' if self._has_watchdog else 'r'} restarts it"
+        if self._has_watchdog:
+            return f"{name} killed; the watchdog restarts it"
+        return f"{name} killed; try: restart {name}"
 
     def _restart(self, node_id: int) -> str:
         if node_id == 0:
@@ -302,21 +311,21 @@ class Actions:
         if failures:
             raise RaftpiError("; ".join(failures))
         self._monitor.log("all nodes are running again")
-        return "all nodes are running again; no confirmed write is lost, try GET"
+        return "all nodes are running again; no confirmed write is lost; try: LIST"
 
     def _partition(self, node_id: int) -> str:
         name = self._names[node_id]
         self._require_running(node_id)
         self._set_faults(node_id, cut=True, slow=node_id in self._slow)
         self._monitor.log(f"{name} is cut off from the others")
-        return f"{name} cut off; h heals it"
+        return f"{name} cut off; try: heal {name}"
 
     def _slow_down(self, node_id: int) -> str:
         name = self._names[node_id]
         self._require_running(node_id)
         self._set_faults(node_id, cut=node_id in self._cut, slow=True)
         self._monitor.log(f"{name} sends all messages {SLOW_MS} ms late")
-        return f"{name} slowed by {SLOW_MS} ms; h heals it"
+        return f"{name} slowed by {SLOW_MS} ms; try: heal {name}"
 
     def _heal(self, node_id: int) -> str:
         healed = []
@@ -327,7 +336,7 @@ class Actions:
             else:
                 self._forget_faults(one)
         if not healed:
-            return "nothing to heal; r restarts a killed node"
+            return "nothing to heal; a killed node needs `restart NODE`"
         self._monitor.log(f"healed: {', '.join(healed)}")
         return f"healed: {', '.join(healed)}"
 
@@ -383,7 +392,8 @@ class Actions:
 
     def _require_running(self, node_id: int) -> None:
         if node_id not in self._cluster.running():
-            raise UsageError(f"{self._names[node_id]} is not running; r restarts it")
+            name = self._names[node_id]
+            raise UsageError(f"{name} is not running; try: restart {name}")
 
 
 class DemoCluster:

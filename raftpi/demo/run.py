@@ -27,7 +27,7 @@ from raftpi.client.tools.cluster_monitor import StatusFeeds
 from raftpi.demo.control import Actions, DemoCluster, DemoSession, DemoStoreClient
 from raftpi.demo.monitor import UPDATE_S, DemoMonitor
 from raftpi.demo.sample_service import SampleService
-from raftpi.demo.text import USAGE, Action, Command, Control, log_line, parse_line
+from raftpi.demo.text import USAGE, Action, Command, Control, log_line
 from raftpi.errors import UsageError
 from raftpi.local_cluster.cluster import LocalCluster, spawn_gateways
 from raftpi.system import clock
@@ -223,7 +223,7 @@ class TextInterface:
     def _run_line(self, line: str) -> bool:
         """Run one line and print its answer. Return False for `quit`."""
         try:
-            command = parse_line(line, self._session.names)
+            command = self._session.parse(line)
         except UsageError as error:
             self._write_line(f"> {line.strip()}\n✗ {error}")
             return True

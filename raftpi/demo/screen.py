@@ -30,7 +30,6 @@ from raftpi.demo.text import (
     NodeDisplay,
     begins_command,
     long_lines,
-    parse_line,
     short_lines,
 )
 from raftpi.errors import UsageError
@@ -240,12 +239,12 @@ _COMMAND_KEYS = (
     "1-9 node",
     "k kill",
     "r restart",
-    "p cut off",
+    "p partition",
     "h heal",
     "s slow",
     "g rogue",
     "d drill",
-    "a all",
+    "a restart all",
     "/ prompt",
     "q quit",
 )
@@ -679,7 +678,7 @@ class DemoScreen(ClusterScreen):
             self.action_leave_prompt()
             return
         try:
-            command = parse_line(message.text, self._session.names)
+            command = self._session.parse(message.text)
         except UsageError as error:
             self._answers.add_answered(message.text, f"✗ {error}")
             return

@@ -4,7 +4,7 @@ import pytest
 
 from raftpi.chaos import DrillPlan
 from raftpi.demo.control import NodeFaults
-from raftpi.demo.text import Action, Control
+from raftpi.demo.text import Action, Control, parse_line
 from raftpi.errors import RaftpiError, Timeout, UsageError
 from tests.support.fake_feeds import FakeSession
 
@@ -143,3 +143,17 @@ def test_a_stopped_node_cannot_get_faults(demo: FakeSession, action: Action) -> 
 def test_an_unknown_node_is_rejected(demo: FakeSession) -> None:
     with pytest.raises(UsageError, match="no node 8; the nodes are 1, 2, 3"):
         demo.actions.run(Control(action=Action.KILL, node=8))
+
+
+@pytest.mark.parametrize(
+    ("line", "result"),
+    [
+        ("kill pi2", "pi2 is running again"),
+        ("partition 3", "healed: pi3"),
+        ("slow 1", "healed: pi1"),
+    ],
+)
+def test_the_advice_of_an_answer_can_be_typed(demo, line, result):
+    names = {1: "pi1", 2: "pi2", 3: "pi3"}
+    advice = demo.actions.run(parse_line(line, names)).partition("try: ")[2]
+    assert demo.actions.run(parse_line(advice, names)) == result

@@ -93,3 +93,9 @@ def test_an_invalid_line_gets_the_usage_of_its_command(line: str) -> None:
 def test_an_unknown_command_gets_the_list_of_commands() -> None:
     with pytest.raises(UsageError, match=r"unknown command 'FROB'.*SET.*ROGUE"):
         parse_line("FROB 1", NAMES)
+
+
+def test_the_leader_can_be_named_by_its_role():
+    assert parse_line("kill Leader", NAMES, leader=2) == Control(action=Action.KILL, node=2)
+    with pytest.raises(UsageError, match="there is no leader"):
+        parse_line("kill leader", NAMES)

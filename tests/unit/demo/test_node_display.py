@@ -23,8 +23,8 @@ def display(status: NodeStatus | None, age_us: int = 0, connected: bool = True) 
 def test_the_lines_of_a_leader() -> None:
     shown = display(make_status(1))
     assert (shown.led, shown.role, shown.online) == (LEADER, "leader", True)
-    assert long_lines(shown)[:3] == ("term 4   commit 10", "log 10/12", "peers 2 12ms  3 12ms")
-    assert short_lines(shown) == ("t4 10/12 c10", "peers 2 12ms  3 12ms")
+    assert long_lines(shown)[:3] == ("term 4   commit 10", "log 10/12", "seen 2:12ms 3:12ms ago")
+    assert short_lines(shown) == ("t4 10/12 c10", "seen 2:12ms 3:12ms ago")
 
 
 def test_the_log_is_compared_with_the_highest_index_of_all_nodes() -> None:
@@ -36,7 +36,7 @@ def test_the_log_is_compared_with_the_highest_index_of_all_nodes() -> None:
 def test_a_node_without_a_status_is_offline() -> None:
     shown = display(None)
     assert (shown.led, shown.role, shown.online, shown.term) == (OFFLINE, "offline", False, 0)
-    assert contacts_text(shown) == "none"
+    assert contacts_text(shown) == "no contact"
 
 
 def test_an_offline_node_keeps_its_numbers() -> None:
@@ -55,7 +55,7 @@ def test_the_age_of_contacts_includes_the_age_of_the_status() -> None:
         1, peers=(replace(peers[0], heard_us_ago=-1), replace(peers[1], heard_us_ago=2_500_000))
     )
     shown = display(status, age_us=100_000)
-    assert contacts_text(shown) == "2 -  3 3s"
+    assert contacts_text(shown) == "seen 2:- 3:3s ago"
     assert [peer.is_recent for peer in shown.contacts] == [False, False]
 
 
@@ -69,7 +69,7 @@ def test_a_problem_is_shown_instead_of_injected_faults() -> None:
     slow = display(make_status(2, mischief="slow 500 ms"))
     assert long_lines(slow)[3] == "slow 500 ms"
     assert long_lines(replace(slow, problem="disk full"))[3] == "disk full"
-    assert short_lines(slow)[1].startswith("slow 500 ms · peers 1")
+    assert short_lines(slow)[1].startswith("slow 500 ms · seen 1")
 
 
 def test_a_log_line_contains_no_times() -> None:

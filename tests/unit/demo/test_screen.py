@@ -84,7 +84,7 @@ def test_three_panels_are_side_by_side_on_80_columns() -> None:
         row = next(line for line in text.splitlines() if "1 pi1" in line)
         assert "2 pi2" in row
         assert "3 pi3" in row
-        for wanted in ("leader", "follower", "term 4", "log 10/10", "commit 10", "peers 2", "blue"):
+        for wanted in ("leader", "follower", "term 4", "log 10/10", "commit 10", "seen 2", "blue"):
             assert wanted in text, text
         assert "k kill" in text
         assert "q quit" in text
@@ -158,7 +158,7 @@ def test_keys_refer_to_the_selected_node(monkeypatch: pytest.MonkeyPatch) -> Non
         await pilot.press("r")
         await until(pilot, "pi2 is running again")
         await pilot.press("3", "p")
-        await until(pilot, "pi3 cut off; h heals it")
+        await until(pilot, "pi3 cut off; try: heal pi3")
         await pilot.press("h")
         await until(pilot, "healed: pi3")
         await pilot.press("1", "s")
@@ -390,7 +390,7 @@ def test_the_layout_follows_the_size_of_the_terminal() -> None:
         assert "q quit" in text
         await pilot.resize_terminal(120, 40)
         text = await until(pilot, "event number 59")
-        assert "peers 1 12ms  3 12ms" in text
+        assert "seen 1:12ms 3:12ms ago" in text
         assert len([line for line in text.splitlines() if "q quit" in line]) == 1
 
     run_screen(act, FakeSession(), (120, 40))
