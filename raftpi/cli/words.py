@@ -6,7 +6,7 @@ dash. An unknown command or option gets a suggestion.
 
 import argparse
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from itertools import pairwise
 
 from raftpi.cli.parser import Parser
@@ -18,39 +18,6 @@ MARK = "\0"
 HELP = ("-h", "--help")
 # Rather an option than a key or value: `-x` and `--jsn`, but not `-5C`, `-12:30` or `-a b`.
 _LIKE_AN_OPTION = re.compile(r"--?[A-Za-z]\S*")
-
-# What users of etcdctl, consul, redis-cli and others may type, and the same in raftpi.
-_OTHER_COMMANDS = {
-    "set": "put",
-    "exists": "get",
-    "rm": "delete",
-    "ls": "list",
-    "scan": "list",
-    "snapshot": "backup",
-    "dump": "export",
-    "load": "import",
-    "kv": "put, get, delete or list",
-    "transaction": "txn",
-    "lease": "put --ttl",
-    "elect": "lock",
-    "session": "lock",
-    "info": "status",
-    "ping": "status",
-    "endpoint": "status",
-    "monitor": "status --watch",
-    "members": "member list",
-    "nodes": "member list",
-    "move-leader": "transfer",
-}
-_OTHER_OPTIONS = {
-    "-v": "--version",
-    "-w": "--json",
-    "--write-out": "--json",
-    "--command-timeout": "--timeout",
-    "--host": "--endpoints",
-    "-http-addr": "--endpoints",
-    "-recurse": "--prefix",
-}
 
 
 def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
@@ -72,7 +39,7 @@ def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
             parser.parse_known_args([word])  # prints the help or the version, and exits
             raise _unknown_option(parser, word)
         if word not in commands:
-            raise _unknown_command(parser, commands, word)
+            raise _unknown_command(parser, [word, *rest])
         parser = commands[word]
     rest = options + rest
     if parser.takes_program:
@@ -193,29 +160,20 @@ def _doubt(parser: Parser, words: Sequence[str], word: str, *, is_missing: bool)
 
 
 def _unknown_option(parser: Parser, word: str) -> UsageError:
+    from raftpi.cli.suggestions import meant_option
+
     name = word.partition("=")[0]
     known = [option for option in parser.options if option not in HELP]
-    return _unknown("option", name, known, _OTHER_OPTIONS, parser)
+    return _unknown("option", name, meant_option(name, known), parser)
 
 
-def _unknown_command(parser: Parser, known: Mapping[str, Parser], word: str) -> UsageError:
-    others = _OTHER_COMMANDS if parser.prog == "raftpi" else {}
-    return _unknown("command", word, list(known), others, parser)
+def _unknown_command(parser: Parser, words: Sequence[str]) -> UsageError:
+    from raftpi.cli.suggestions import meant_command
+
+    return _unknown("command", words[0], meant_command(parser.prog, words, parser.commands), parser)
 
 
-def _unknown(
-    what: str, word: str, known: Sequence[str], others: Mapping[str, str], parser: Parser
-) -> UsageError:
-    from difflib import get_close_matches
-
-    meant = others.get(word.lower(), "")
-    if not meant or (meant.startswith("-") and meant not in known):
-        names = {option.lstrip("-"): option for option in known}
-        meant = "".join(
-            names[name] for name in get_close_matches(word.strip("-").lower(), names, 1)
-        )
-    if not meant and parser.prog == "raftpi keys":
-        meant = "raftpi list"  # `KEYS pattern` of Redis
+def _unknown(what: str, word: str, meant: str | None, parser: Parser) -> UsageError:
     hint = f"; did you mean {meant}?" if meant else ""
     return UsageError(f"unknown {what} {word}{hint} (see: {parser.prog} --help)")
 

@@ -15,7 +15,7 @@ ASK_SYSTEMD = ("systemctl", "show", "--value")
 # --- clock ----------------------------------------------------------------------------------
 
 CLOCK_NAME = "clock"
-CLOCK_NOTE = "raftpi does not depend on the date; it appears in the journal and in names of backups"
+CLOCK_NOTE = "jobs, nightly backups and HTTPS need the right date; keys and locks do not"
 # A cell has 3 V. An empty connector measures 0 or nearly 0.
 BATTERY_MIN_UV = 1_000_000
 

@@ -193,12 +193,21 @@ def judge_trust(config: Config, trust: Trust) -> CheckResult:
     return ok(TRUST_NAME, text)
 
 
+def key_remedy(path: Path, options: str) -> str:
+    """Return how to get a new key for a file that is missing or unusable."""
+    new = f"`sudo raftpi keys new {path} {options}`"
+    trust = "then add its public key to trusted.toml on every board"
+    if os.path.lexists(path):  # `keys new` replaces no file
+        return f"correct that, or for a new key run `sudo mv {path} {path}.bad` and {new}, {trust}"
+    return f"run {new}, {trust}"
+
+
 def _check_own(config: Config, directory: Path, trust: Trust, board: HostSystem) -> CheckResult:
     if board.may(directory, os.F_OK) and not board.may(directory, os.R_OK | os.X_OK):
         text = f"no permission to open {directory}"
         return unknown(KEYS_NAME, text, "run this with sudo")
     path = directory / NODE_KEY_NAME
-    new = f"sudo raftpi keys new {path} --owner raftpi:raftpi"
+    new = key_remedy(path, "--owner raftpi:raftpi")
     try:
         pair = read_key(path)
         found = directory.stat()
@@ -235,10 +244,7 @@ def judge_own(config: Config, path: Path, public: str, trust: Trust) -> CheckRes
 
 
 def _check_client(path: Path, config: Config, trust: Trust, board: HostSystem) -> CheckResult:
-    new = (
-        f"sudo raftpi keys new {path} --owner root:raftpi --mode 0640; then add the public key to "
-        "trusted.toml on every board"
-    )
+    new = key_remedy(path, "--owner root:raftpi --mode 0640")
     if not board.may(path, os.F_OK):
         return advice(
             CLIENT_NAME, f"there is no {path}, so users of this board need their own keys", new

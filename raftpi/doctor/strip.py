@@ -7,6 +7,7 @@ from pathlib import Path
 from raftpi.config.file import Config
 from raftpi.doctor.finding import CheckResult, HostSystem, ok, problem, unknown
 from raftpi.doctor.hardware import ASK_SYSTEMD, groups_of
+from raftpi.doctor.software import key_remedy
 from raftpi.errors import KeyProblem
 from raftpi.strip.process import KEY_NAME
 from raftpi.transport.keys import fingerprint, load_client_key, read_trust
@@ -88,7 +89,7 @@ def check_key(path: Path, trusted: Path, board: HostSystem) -> CheckResult:
     try:
         public = load_client_key(path).pair.public
     except KeyProblem as error:
-        remedy = f"for a new key: sudo raftpi keys new {path} --owner root:{UNIT} --mode 0640"
+        remedy = key_remedy(path, f"--owner root:{UNIT} --mode 0640")
         return problem(KEY_CHECK_NAME, str(error), remedy)
     found = path.stat()
     gid, _ = groups_of(board.read("etc/group") or "").get(UNIT, (-1, ()))

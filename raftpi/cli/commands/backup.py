@@ -12,7 +12,7 @@ from typing import IO, TYPE_CHECKING, Protocol
 
 from raftpi.cli.connection import connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
-from raftpi.cli.output import counted_keys, print_json, print_line, print_note
+from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown
 from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import BOARD_CONFIG, has_config
@@ -323,7 +323,7 @@ def export(arguments: "Namespace") -> int:
                 read_stale(client, keys.take, prefix, lasting=True)
             else:
                 read_lasting(arguments, client, statuses_with_data(client), keys, prefix)
-        _print_lines(keys, is_stale=arguments.stale)
+        _print_lines(keys, prefix, is_stale=arguments.stale)
     return 0
 
 
@@ -341,16 +341,22 @@ def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
     if held.damage:
         print_note(f"{path} is damaged, so more may be missing: {held.damage}")
     keys = (item for item in machine.lasting_items() if item.key.startswith(prefix))
-    _print_lines(keys, is_stale=True)
+    _print_lines(keys, prefix, is_stale=True)
     return 0
 
 
-def _print_lines(keys: Iterable[Item], *, is_stale: bool) -> None:
+def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None:
+    has_keys = False
     lines = bytearray()  # with PYTHONUNBUFFERED, as in containers, each write is a system call
     for item in keys:
+        has_keys = True
         lines += entry_line(item, is_stale=is_stale)
         if len(lines) >= CHUNK_BYTES:
             sys.stdout.buffer.write(lines)
             lines.clear()
     sys.stdout.buffer.write(lines)
     sync_stream(sys.stdout.buffer)
+    if prefix and not has_keys and sys.stdout.isatty():
+        print_note(
+            f"no lasting key starts with {shown(prefix)}. To write a file: raftpi export > FILE"
+        )

@@ -235,6 +235,14 @@ def test_export_prints_lines_that_import_reads(
     assert capsysbinary.readouterr().out == b"nothing to do: all keys are there already\n"
 
 
+def test_a_file_name_as_the_prefix_gets_a_note_on_a_terminal(client, run, monkeypatch):
+    assert run("export", "keys.jsonl") == (0, "", "")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    note = "raftpi: no lasting key starts with keys.jsonl. To write a file: raftpi export > FILE\n"
+    assert run("export", "keys.jsonl") == (0, "", note)
+    assert run("export", "room/")[2] == ""
+
+
 def test_a_long_export_has_each_key_once(client: Store, run: Run) -> None:
     keys = [f"long/{number:03}" for number in range(200)]
     for key in map(str.encode, keys):

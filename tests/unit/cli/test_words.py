@@ -1,7 +1,11 @@
 """Where options may stand, values that begin with a dash, and suggestions for unknown words."""
 
+import re
+
 import pytest
 
+from raftpi.cli import suggestions
+from raftpi.cli.arguments import MODULES
 from raftpi.client import Entry
 from raftpi.formats.units import DURATION_HINT
 from tests.support.fake_client import FakeClient
@@ -174,3 +178,45 @@ def test_a_last_option_does_not_take_an_earlier_word_as_its_value(line: str, run
         "",
         f"raftpi: {option} needs a value (see: raftpi {command} --help)\n",
     )
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("one-board status heater", "raftpi status"),
+        ("one-board staus", "raftpi status"),
+        ("one-board state", "raftpi status"),
+        ("one-board stops", "raftpi status"),
+        ("one-board stpo heater", "stop"),
+        ("one-board help", "--help"),
+        ("cluster stat", "status"),
+        ("member show", "list"),
+        ("services", "status"),
+        ("service", "one-board --help"),
+        ("service status heater", "status"),
+        ("stop", "one-board stop, or cluster stop"),
+        ("lease list", "ttl or locks"),
+        ("set status on", "put"),
+        ("cat k", "get"),
+        ("mem", "member"),
+        ("restart", None),
+        ("report", None),
+        ("fsck data --report", None),
+    ],
+)
+def test_neither_a_question_nor_a_similar_word_leads_to_a_change(typed, meant, run):
+    code, _, said = run(*typed.split())
+    assert (code, "unknown" in said) == (2, True)
+    assert re.findall(r"did you mean (.*)\?", said) == ([meant] if meant else [])
+
+
+def test_each_stored_suggestion_is_a_command(run):
+    stored = [("raftpi", text) for text in suggestions._OTHER_COMMANDS.values()]
+    for before, text in [*stored, *suggestions._ANSWERS.items()]:
+        group = [word for word in before.split() if word in MODULES]
+        for meant in re.split(r",? or |, ", text):
+            words = meant.split()[1:] if meant.startswith("raftpi") else group + meant.split()
+            options = [word for word in words if word.startswith("-")]
+            code, printed, _ = run(*(word for word in words if word not in options), "--help")
+            assert code == 0, meant
+            assert all(option in printed for option in options), meant

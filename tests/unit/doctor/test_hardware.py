@@ -41,7 +41,7 @@ def test_a_clock_that_is_not_synchronised_is_ok(tmp_path: Path) -> None:
     found = check_clock(board)
     assert found.severity is Severity.OK
     assert found.text.startswith("battery-backed clock; not synchronised")
-    assert "does not depend on the date" in found.text
+    assert "jobs, nightly backups and HTTPS need the right date" in found.text
 
 
 @pytest.mark.parametrize(

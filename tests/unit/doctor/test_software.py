@@ -158,6 +158,13 @@ def test_the_remedy_for_a_missing_key_is_a_command(installed: Installed) -> None
     assert f"raftpi keys new {installed.node_key} --owner raftpi:raftpi" in finding.remedy
 
 
+def test_the_remedy_for_a_damaged_key_first_moves_it_away(installed):
+    key = installed.node_key
+    key.write_text("")
+    steps = f"`sudo mv {key} {key}.bad` and `sudo raftpi keys new {key} --owner raftpi:raftpi`"
+    assert steps in only_bad(installed.findings()).remedy
+
+
 def test_a_key_or_directory_that_others_can_read_is_reported(installed: Installed) -> None:
     installed.node_key.parent.chmod(0o755)
     finding = only_bad(installed.findings())
