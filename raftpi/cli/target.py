@@ -15,7 +15,7 @@ from raftpi.client.find_cluster import (
     from_directory,
     has_config,
 )
-from raftpi.errors import Refused, Timeout, Unavailable, UsageError
+from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.kubernetes.names import NAME_VARIABLE
 from raftpi.recovery.target import UNIT, Target
 from raftpi.status import NodeStatus
@@ -117,18 +117,13 @@ def _on_board(path: str, node_id: int | None, key: str) -> ConfiguredTarget:
 
 
 def _has_systemd() -> bool:
-    import subprocess
+    from raftpi.system.systemctl import run_systemctl
 
     try:
-        done = subprocess.run(
-            ["systemctl", "is-system-running"],
-            capture_output=True,
-            timeout=UNIT_TIMEOUT_S,
-            check=False,
-        )
-    except (OSError, subprocess.TimeoutExpired):
+        done = run_systemctl("is-system-running", limit_s=UNIT_TIMEOUT_S)
+    except (OSError, RaftpiError):
         return False
-    return done.stdout.strip() != b"offline"
+    return done.stdout.strip() != "offline"
 
 
 def start_daemon(target: Target) -> None:
@@ -140,18 +135,12 @@ def start_daemon(target: Target) -> None:
 
         LocalCluster.open(target.local_directory).spawn(target.node_id)
         return
-    import subprocess
+    from raftpi.system.systemctl import run_systemctl
 
     advice = "start it yourself and run this command again"
     try:
-        done = subprocess.run(
-            ["systemctl", "start", "--no-block", UNIT],
-            capture_output=True,
-            text=True,
-            timeout=UNIT_TIMEOUT_S,
-            check=False,
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
+        done = run_systemctl("start", "--no-block", UNIT, limit_s=UNIT_TIMEOUT_S)
+    except (OSError, RaftpiError) as error:
         raise Refused(f"cannot start the daemon: {error}; {advice}") from error
     if done.returncode:
         reason = done.stderr.strip() or f"systemctl ended with {done.returncode}"

@@ -33,11 +33,6 @@ class Verdict(NamedTuple):
 SAFE = Verdict(Safety.SAFE)
 
 
-def unsafe(reason: str, way_on: str) -> Verdict:
-    """Return that the step would do harm."""
-    return Verdict(Safety.UNSAFE, reason, way_on)
-
-
 def cannot_tell(reason: str, way_on: str) -> Verdict:
     """Return that the check could not be made. `reason` continues the words "cannot tell"."""
     return Verdict(Safety.CANNOT_TELL, f"cannot tell {reason}", way_on)

@@ -1,14 +1,13 @@
 """Deliver messages and heartbeats. A failure is returned as a text that contains no secret."""
 
 import base64
-import os
-import signal
 import subprocess
 import threading
 from contextlib import closing
 from urllib.parse import unquote_to_bytes, urlsplit
 
 from raftpi.notify.settings import Settings
+from raftpi.system.shell_command import run_shell
 
 TIMEOUT_S = 30
 # ntfy turns a message of more than 4,096 bytes into an attachment (docs.ntfy.sh/publish).
@@ -100,19 +99,9 @@ def _exchange(url: str, body: bytes | None, connected: threading.Event) -> str:
 
 def _run(command: str, body: bytes) -> str:
     try:
-        with subprocess.Popen(
-            ["/bin/sh", "-c", command],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            start_new_session=True,
-        ) as process:
-            try:
-                process.communicate(body, TIMEOUT_S)
-            finally:
-                if process.returncode is None:
-                    os.killpg(process.pid, signal.SIGKILL)
+        code = run_shell(command, TIMEOUT_S, standard_input=body, stdout=subprocess.DEVNULL)
     except subprocess.TimeoutExpired:
         return f"not finished in {TIMEOUT_S} s"
     except OSError as error:
         return str(error.strerror)
-    return f"exit code {process.returncode}" if process.returncode else ""
+    return f"exit code {code}" if code else ""

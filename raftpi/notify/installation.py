@@ -1,14 +1,13 @@
 """What is wrong with the installation on this board, although its daemon may run."""
 
-import subprocess
-
 from raftpi.config.file import Config
 from raftpi.config.report_file import SERVICE_RUNTIME
 from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind
+from raftpi.system.systemctl import run_systemctl
 
 # With --root it reads the files itself, and so needs no D-Bus.
-IS_ENABLED = ("systemctl", "--root=/", "is-enabled", "raftpi.service")
+IS_ENABLED = ("--root=/", "is-enabled", "raftpi.service")
 ENABLE = "`sudo systemctl enable raftpi`"
 # The answers with which a boot does not start the unit (systemctl(1)).
 _REMEDIES = dict.fromkeys(("disabled", "enabled-runtime", "linked", "linked-runtime"), ENABLE) | {
@@ -21,7 +20,7 @@ def installation_problems(config: Config) -> list[Problem]:
     if config.node.runtime != SERVICE_RUNTIME:
         return []
     try:
-        answer = subprocess.run(IS_ENABLED, capture_output=True, text=True, check=False)
+        answer = run_systemctl(*IS_ENABLED)
     except FileNotFoundError:
         return []
     name, state = config.me.name, answer.stdout.strip()

@@ -6,12 +6,12 @@ The unit itself may be busy with a comparison for many minutes. The copy has the
 import os
 import re
 import signal
-import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from raftpi.errors import RaftpiError
+from raftpi.system.systemctl import run_systemctl
 
 UNIT, TIMER = "raftpi-notify.service", "raftpi-notify.timer"
 # It exists only while systemd runs (sd_booted(3)), and systemd finds new files without a reload.
@@ -24,7 +24,7 @@ def installed_unit() -> str:
     if IS_COPY in os.environ or not RUNTIME_UNITS.is_dir():
         return ""
     # Each file begins with its path, and must not continue the last section of the one before.
-    text = re.sub(r"(?m)^# /\S+\.conf$", "[X-Drop-In]", _systemctl("cat", UNIT).stdout)
+    text = re.sub(r"(?m)^# /\S+\.conf$", "[X-Drop-In]", run_systemctl("cat", UNIT).stdout)
     return text if _commands(text) else ""
 
 
@@ -32,7 +32,7 @@ def is_timer_stopped() -> bool:
     """Return whether systemd runs, but would start no real check."""
     if IS_COPY in os.environ or not RUNTIME_UNITS.is_dir():
         return False
-    return not installed_unit() or _systemctl("is-active", TIMER).returncode != 0
+    return not installed_unit() or run_systemctl("is-active", TIMER).returncode != 0
 
 
 def run_test(unit_text: str) -> int:
@@ -51,11 +51,13 @@ def run_test(unit_text: str) -> int:
                 f"Environment={IS_COPY}=1\n"
                 f"StandardOutput=append:{output}\nStandardError=append:{errors}\n"
             )
-            has_failed = _systemctl("start", copy.name).returncode != 0
-            code = _systemctl("show", "--value", "-p", "ExecMainStatus", copy.name).stdout.strip()
+            has_failed = run_systemctl("start", copy.name).returncode != 0
+            code = run_systemctl(
+                "show", "--value", "-p", "ExecMainStatus", copy.name
+            ).stdout.strip()
         finally:
-            _systemctl("stop", copy.name)
-            _systemctl("reset-failed", copy.name)
+            run_systemctl("stop", copy.name)
+            run_systemctl("reset-failed", copy.name)
             copy.unlink(missing_ok=True)
         said = [path.read_text(errors="replace") for path in (output, errors)]
     if not any(said):
@@ -68,8 +70,3 @@ def run_test(unit_text: str) -> int:
 def _commands(unit_text: str) -> list[str]:
     lines = map(str.strip, unit_text.replace("\\\n", " ").splitlines())
     return [line for line in lines if line.startswith("ExecStart=")]
-
-
-def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
-    command = ["systemctl", *words]
-    return subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)

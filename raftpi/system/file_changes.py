@@ -1,9 +1,17 @@
-"""When a running process must read a file of keys, rights or tokens again."""
+"""When a running process must read a file again, such as one of keys, rights or tokens."""
 
 from pathlib import Path
+from typing import NamedTuple
 
 
-def file_version(path: Path | None) -> tuple[int, ...] | None:
+class FileVersion(NamedTuple):
+    """The state of a file. `content` stays the same through `chmod`, `chown` and a rename."""
+
+    content: tuple[int, ...]
+    attributes: tuple[int, ...]
+
+
+def file_version(path: Path | None) -> FileVersion | None:
     """Return what differs after each change of a file, or None if it cannot be found.
 
     `chmod` and `chown` are changes too, because they can repair a file.
@@ -15,8 +23,16 @@ def file_version(path: Path | None) -> tuple[int, ...] | None:
     except OSError:
         return None
     # The times alone are too coarse for two changes in quick succession.
-    times_ns = found.st_mtime_ns, found.st_ctime_ns
-    return *times_ns, found.st_ino, found.st_size, found.st_mode, found.st_uid, found.st_gid
+    return FileVersion(
+        content=(found.st_mtime_ns, found.st_ino, found.st_size),
+        attributes=(found.st_ctime_ns, found.st_mode, found.st_uid, found.st_gid),
+    )
+
+
+def content_version(path: Path) -> tuple[int, ...] | None:
+    """Return what changes with the content of a file, or None if it cannot be found."""
+    version = file_version(path)
+    return None if version is None else version.content
 
 
 def is_deleted(error: Exception) -> bool:

@@ -6,8 +6,11 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Collection
+from typing import TypeVar
 
 from raftpi.system import clock
+
+T = TypeVar("T")
 
 POLL_S = 0.02
 
@@ -30,14 +33,14 @@ class Selector:
         self._selector.close()
 
 
-def wait_until(condition: Callable[[], object], timeout_s: float) -> bool:
-    """Return whether the condition became true in time."""
+def wait_until(condition: Callable[[], T], timeout_s: float, poll_s: float = POLL_S) -> T:
+    """Call `condition` until its result is true or the time is over. Return its last result."""
     deadline_us = clock.now_us() + timeout_s * 1e6
-    while not condition():
-        if clock.now_us() >= deadline_us:
-            return False
-        time.sleep(POLL_S)
-    return True
+    while True:
+        result = condition()
+        if result or clock.now_us() >= deadline_us:
+            return result
+        time.sleep(poll_s)
 
 
 def wait_for_signal(blocked: Collection[int], timeout_s: float) -> int | None:

@@ -5,14 +5,13 @@ anew at each reload, and a restart without a reload runs the old unit again.
 """
 
 import subprocess
-import time
 from contextlib import suppress
 
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.systemd.unit_files import CHECKSUM_COMMAND, Units
 from raftpi.one_board.systemd.unit_state import is_job, is_stopped, load_failure, properties
-from raftpi.system import clock
 from raftpi.system.systemctl import systemctl
+from raftpi.system.waiting import wait_until
 
 POLL_S = 0.2
 
@@ -54,14 +53,12 @@ def restart(entry: Entry) -> None:
 
 def _leaves_state(unit: str, state: str, limit_s: float) -> bool:
     """Return whether a unit's job ends, or takes it out of this state, within this time."""
-    until_us = clock.now_us() + limit_s * 1e6
-    while True:
+
+    def has_left() -> bool:
         found, job = properties(unit, "ActiveState", "Job")
-        if found != state or not is_job(job):
-            return True
-        if clock.now_us() >= until_us:
-            return False
-        time.sleep(POLL_S)
+        return found != state or not is_job(job)
+
+    return wait_until(has_left, limit_s, POLL_S)
 
 
 def _checksum(unit: str) -> bytes:

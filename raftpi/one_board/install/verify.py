@@ -1,16 +1,17 @@
 """After a change by the owner, let each service of this board show whether it works."""
 
-import time
 from collections.abc import Sequence
+from functools import partial
 
 from raftpi.config.file import Config
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.record_file import read_record, record_path
-from raftpi.one_board.rules.timing import in_us, longest_start_s
+from raftpi.one_board.rules.timing import longest_start_s
 from raftpi.one_board.systemd.unit_files import Units
 from raftpi.one_board.systemd.unit_state import properties
 from raftpi.system import clock
 from raftpi.system.systemctl import systemctl
+from raftpi.system.waiting import wait_until
 
 POLL_S = 0.1
 # Besides the time to start: for a move, the checks that fail, and the stop.
@@ -31,9 +32,9 @@ def retry_and_wait(entries: Sequence[Entry], config: Config) -> None:
     holders = [Units(entry.name).holder for entry in services]
     systemctl("reload", *holders, may_fail=True)
     for entry in services:
-        until_us = began_us + in_us(longest_start_s(entry) + FURTHER_S)
-        while clock.now_us() < until_us and not _is_settled(config, entry, began_us):
-            time.sleep(POLL_S)
+        waited_s = (clock.now_us() - began_us) / 1e6
+        left_s = longest_start_s(entry) + FURTHER_S - waited_s
+        wait_until(partial(_is_settled, config, entry, began_us), left_s, POLL_S)
 
 
 def results(entries: Sequence[Entry], config: Config) -> list[str]:

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 
 from raftpi.errors import UsageError
 from raftpi.system import clock
+from raftpi.system.waiting import wait_until
 
 NEVER = "never"  # sorts after all times
 # A board without internet never gets the time, and must run its jobs too.
@@ -103,8 +104,9 @@ def _advice(calendar: str) -> str | None:
 def wait_for_clock() -> None:
     """After a boot, wait a while for the time from the network. A Pi starts with an old one."""
     question = ("timedatectl", "show", "--property=NTPSynchronized", "--value")
-    while clock.now_us() < CLOCK_WAIT_US and _output(*question) == "no\n":
-        time.sleep(CLOCK_POLL_S)
+    left_s = (CLOCK_WAIT_US - clock.now_us()) / 1e6
+    if left_s > 0:
+        wait_until(lambda: _output(*question) != "no\n", left_s, CLOCK_POLL_S)
 
 
 def _output(*words: str) -> str | None:

@@ -130,7 +130,6 @@ class StateSpace:
         self.messages: list[Message] = []
         self.records: list[ReplicaRecord] = []
         self.histories: list[checks.History] = []
-        self.executed_count = 0
         self._state_numbers: dict[object, int] = {}
         self._message_numbers: dict[Message, int] = {}
         self._history_numbers: dict[checks.History, int] = {}
@@ -334,7 +333,6 @@ class StateSpace:
 
     def compute_outcome(self, replica: Replica, event: Event) -> StepOutcome:
         """Run the algorithm to get the result of an event."""
-        self.executed_count += 1
         try:
             step = self.run(replica, event)
         except InvariantError as error:

@@ -1,5 +1,7 @@
 """What the owner of three boards gets, and when."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from raftpi.health.replicas import Comparison, Replica
@@ -159,7 +161,7 @@ def test_a_board_that_was_cut_off_does_not_tell_what_the_others_have_told(boards
 )
 def test_a_disabled_unit_reaches_the_verdict_of_another_board(boards, monkeypatch, answer, ids):
     monkeypatch.setattr(installation, "SERVICE_RUNTIME", boards.configs[3].node.runtime)
-    monkeypatch.setattr(installation, "IS_ENABLED", ["echo", answer])
+    monkeypatch.setattr(installation, "run_systemctl", lambda *_: Mock(stdout=f"{answer}\n"))
     assert (len(boards.run(12)), boards.ids()) == (len(ids), ids)
 
 

@@ -8,6 +8,7 @@ from raftpi.one_board.entries import Entry
 from raftpi.one_board.install import edits, verify
 from raftpi.one_board.record_file import record_path, write_record
 from raftpi.one_board.rules.record import Record
+from raftpi.system import waiting
 
 
 @pytest.mark.parametrize(("failure", "is_restarted"), [("", True), ("bad-setting", False)])
@@ -34,7 +35,8 @@ def test_the_wait_for_a_holder_that_never_answers_ends(monkeypatch, tmp_path, ca
 
     clock = Mock(now_us=Mock(return_value=1), sleep=Mock(side_effect=sleep))
     monkeypatch.setattr(verify, "clock", clock)
-    monkeypatch.setattr(verify, "time", clock)
+    monkeypatch.setattr(waiting, "clock", clock)
+    monkeypatch.setattr(waiting, "time", clock)
     monkeypatch.setattr(verify, "systemctl", Mock())
     verify.retry_and_wait([Entry("heater")], config)
     clock.sleep.assert_called_once()

@@ -11,7 +11,7 @@ from raftpi.one_board.report import problems
 from raftpi.one_board.rules.activation import Cause, Outcome
 from raftpi.one_board.rules.failures import Failure, Failures, Finding, FindingKind
 from raftpi.one_board.rules.record import Record
-from raftpi.system import clock
+from raftpi.system import clock, waiting
 
 SECOND_US = 1_000_000
 MINUTE_US = 60 * SECOND_US
@@ -102,7 +102,7 @@ def test_verify_reloads_only_holders_with_a_record_and_waits_for_their_answer(co
     answers = [(0, 0), (clock.now_us() + MINUTE_US, 1 << 62), (clock.now_us() + MINUTE_US, 0)]
     monkeypatch.setattr(verify, "systemctl", lambda *words, **_: calls.append(words))
     monkeypatch.setattr(
-        verify.time, "sleep", lambda _: write_record(path, Record(*answers.pop(0), ()))
+        waiting.time, "sleep", lambda _: write_record(path, Record(*answers.pop(0), ()))
     )
     verify.retry_and_wait([Entry("heater"), Entry("of-an-older-release")], config)
     assert calls == [("reload", "raftpi-holder@heater.service")]
