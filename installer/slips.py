@@ -32,7 +32,7 @@ REPEATED = (
     "Write it once, with the content of both."
 )
 INDENT_ENTRY = (
-    f"is a variable of its own, and no entry of {entries.VARIABLE}. So a service of this name "
+    f"is a variable of its own, and no part of {entries.VARIABLE}. So a service of this name "
     "is not kept on one board. Indent it further, or, if it is your own variable, move it above "
     f"`{entries.VARIABLE}:`."
 )

@@ -29,10 +29,10 @@ def differing_entries(statuses: Iterable[NodeStatus]) -> list[Problem]:
     problems = []
     for name, others in outside_majority(digests).items():
         if digests[name] == NO_ENTRIES:
-            reason = f"{name} has no entries in one-board.toml, unlike {' and '.join(others)}"
+            reason = f"{name} has no services or jobs, unlike {' and '.join(others)}"
         else:
             reason = (
-                f"the entries in one-board.toml on {name} differ from those on "
+                f"the services and jobs in one-board.toml on {name} differ from those on "
                 f"{' and '.join(others)}"
             )
         reason += ", so a service or job could run twice"

@@ -37,6 +37,12 @@ class Entry(NamedTuple):
     stop_s: float = 10.0
     prefer: str | None = None
 
+    @property
+    def title(self) -> str:
+        """What a message calls it, like "the job 'backup'"."""
+        kind = "job" if self.calendar else "service"
+        return f"the {kind} {self.name!r}"
+
     def is_for(self, board: str) -> bool:
         """Return whether the member with this name may have the entry."""
         return not self.boards or board in self.boards
@@ -55,19 +61,19 @@ def read_entries(path: Path) -> list[Entry]:
 def parse_entries(document: object) -> list[Entry]:
     """Return the entries, from their settings by name. Raises ConfigurationError."""
     if not isinstance(document, Mapping):
-        raise ConfigurationError("write each entry as a name with its settings, like heater: {}")
+        raise ConfigurationError(
+            "write each service or job as a name with its settings, like heater: {}"
+        )
     entries: list[Entry] = []
     for name, settings in document.items():
         try:
             entry = _entry(str(name).removesuffix(".service"), {} if settings is None else settings)
         except ValueError as error:
-            raise ConfigurationError(f"the entry {name!r}: {error}") from error
+            raise ConfigurationError(f"the service or job {name!r}: {error}") from error
         for other in entries:
             has_same_address = bool(entry.address) and entry.address == other.address
             if entry.name == other.name or has_same_address:
-                raise ConfigurationError(
-                    f"the entry {name!r} has the name or address of {other.name}"
-                )
+                raise ConfigurationError(f"{entry.title} has the name or address of {other.name}")
         entries.append(entry)
     return entries
 
@@ -78,19 +84,18 @@ def check_boards(entries: Sequence[Entry], members: Sequence[str]) -> None:
         unknown = sorted(set(entry.boards) - set(members))
         if unknown:
             raise ConfigurationError(
-                f"the entry {entry.name!r}: there is no board {unknown[0]!r}, "
-                f"only {', '.join(members)}"
+                f"{entry.title}: there is no board {unknown[0]!r}, only {', '.join(members)}"
             )
         if entry.prefer is not None and entry.prefer not in members:
             raise ConfigurationError(
-                f"the entry {entry.name!r}: there is no board {entry.prefer!r}, "
+                f"{entry.title}: there is no board {entry.prefer!r}, "
                 f"only {', '.join(members)}. Change or delete `prefer`"
             )
 
 
 def _entry(name: str, settings: object) -> Entry:
     if name in _SETTINGS and not isinstance(settings, Mapping):
-        raise ValueError("this is a setting, so it belongs below the name of an entry")
+        raise ValueError("this is a setting, so it belongs below the name of a service or job")
     if not NAME.fullmatch(name) or name.endswith(OTHER_UNIT_TYPES):
         raise ValueError("the name must be that of a service, like mosquitto")
     if not isinstance(settings, Mapping):
@@ -129,7 +134,7 @@ def _text(value: object) -> str:
 
 def _truth(value: object) -> bool:
     if str(value).lower() not in ("true", "false"):
-        raise ValueError("write false for an address alone. A unit has the name of its entry")
+        raise ValueError("write false for an address alone. A service is named like its unit")
     return str(value).lower() == "true"
 
 

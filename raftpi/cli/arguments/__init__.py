@@ -29,7 +29,8 @@ GROUPS = {
         "txn": "keys_values",
         "watch": "keys_values",
     },
-    "locks": {"lock": "locks", "locks": "locks", "once": "locks", "one-board": "board"},
+    "locks": {"lock": "locks", "locks": "locks"},
+    "your services and jobs": {"one-board": "board", "once": "locks"},
     "try it on this computer": {"demo": "this_computer", "cluster": "this_computer"},
     "look at a cluster": {
         "status": "cluster",
@@ -55,7 +56,7 @@ GROUPS = {
         "rejoin": "data_directories",
         "recover": "data_directories",
     },
-    "services": {
+    "processes of raftpi": {
         "node": "board",
         "web": "board",
         "led": "board",

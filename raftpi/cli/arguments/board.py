@@ -78,10 +78,12 @@ def add_notify(commands: Commands) -> None:
 
 
 def add_one_board(commands: Commands) -> None:
-    text = "keep a unit, an address or a job on one board at a time"
-    actions = commands.add_parser("one-board", help=text, description=text).add_commands(
-        "actions", "ACTION"
+    text = "stop, start, move or install a service or job"
+    description = (
+        "Keep a service or job on one board at a time.\n`raftpi status` shows where each one runs."
     )
+    one_board = commands.add_parser("one-board", help=text, description=description)
+    actions = one_board.add_commands("actions", "ACTION")
 
     def action(name: str, text: str, words: str = "", module: str = "one_board") -> Parser:
         example = f"sudo raftpi one-board {name} {words}".rstrip()

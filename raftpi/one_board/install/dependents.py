@@ -37,7 +37,7 @@ def dependent_warnings(service: str) -> list[str]:
                 f"{name} has {settings[0]}={service}, so it is stopped whenever that service "
                 "leaves a board, and stays stopped. To run it on all boards, write Wants= instead. "
                 f"To let it follow the service, give it BindsTo=, After= and WantedBy={service}, "
-                "enable it on all boards, and do not make it an entry"
+                "enable it on all boards, and do not list it in raftpi_one_board"
             )
     return warnings
 

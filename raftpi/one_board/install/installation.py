@@ -61,7 +61,7 @@ def check_entries(entries: Sequence[Entry], config: Config) -> None:
         try:
             _check_entry(entry, config)
         except UsageError as error:
-            raise ConfigurationError(f"the entry {entry.name!r}: {error}") from error
+            raise ConfigurationError(f"{entry.title}: {error}") from error
 
 
 def _check_entry(entry: Entry, config: Config) -> None:

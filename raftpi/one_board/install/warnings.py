@@ -55,4 +55,4 @@ def _cannot_be_disabled(unit: str) -> str | None:
     is_started_at_boot = any(name.endswith(".target") for name in wanted_by.split())
     if state != "generated" or not source.endswith(".container") or not is_started_at_boot:
         return None
-    return f"{unit} would start on all boards if you drop its entry. Delete [Install] in {source}"
+    return f"{unit} would start on all boards if you drop it. Delete [Install] in {source}"

@@ -64,7 +64,7 @@ def misnamed(unit: str) -> str | None:
     started = {*wanted.split(), *required.split()}
     for part in sorted(parts.split()):
         if kind == "oneshot" and part in started and part.endswith(".service"):
-            return f"{unit} starts {part} on every board. Make that the entry"
+            return f"{unit} starts {part} on every board. Use that name instead"
     if name != unit:
-        return f"{unit} is another name of {name}. Make that the entry"
+        return f"{unit} is another name of {name}. Use that name instead"
     return None

@@ -63,7 +63,7 @@ def test_a_stop_counts_while_the_inventory_or_a_board_has_its_entry(listed):
 @pytest.mark.parametrize("result", [NO_LEADER, {"skipped": True}, {}])
 def test_no_answer_is_not_taken_for_no_stop(result):
     (error,) = errors(HEATER, [result])
-    assert "does not say which entries are stopped" in error
+    assert "does not say which services and jobs are stopped" in error
     assert errors(HEATER, [result, NO_STOP]) == errors(HEATER, [result], is_forced=True) == []
 
 

@@ -100,7 +100,7 @@ def test_the_boards_outside_the_majority_are_named(digests, named):
 
 def test_the_reason_says_that_the_entries_are_gone():
     (problem,) = problems_of(["a", "a", NO_ENTRIES])
-    assert problem.reason.startswith("pi3 has no entries in one-board.toml, unlike pi1 and pi2")
+    assert problem.reason.startswith("pi3 has no services or jobs, unlike pi1 and pi2")
 
 
 def test_a_single_check_by_hand_names_no_board():

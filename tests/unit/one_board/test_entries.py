@@ -94,4 +94,4 @@ def test_a_board_that_may_not_have_a_unit_gets_only_its_guard():
 )
 def test_a_name_that_stands_for_another_service_is_refused(monkeypatch, shown, said):
     monkeypatch.setattr(unit_state, "systemctl", lambda *_: shown)
-    assert unit_state.misnamed("a.service") == (said and f"{said}. Make that the entry")
+    assert unit_state.misnamed("a.service") == (said and f"{said}. Use that name instead")

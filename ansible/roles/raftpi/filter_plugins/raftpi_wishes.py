@@ -37,8 +37,9 @@ def wish_errors(
     answers = [result["stdout"] for result in results if result.get("rc") == 0]
     if not answers and not is_forced:
         errors.append(
-            f"The cluster does not say which entries are stopped, and {release} would run them. "
-            "Run `make boards-start` first, or accept that with -e raftpi_restart_anyway=true"
+            f"The cluster does not say which services and jobs are stopped, and {release} would "
+            "run them. Run `make boards-start` first, or accept that with "
+            "-e raftpi_restart_anyway=true"
         )
     # The stop of an entry that was dropped keeps nothing from running.
     names = [*entries]
@@ -48,8 +49,7 @@ def wish_errors(
     for name in sorted(stopped & {str(name).removesuffix(".service") for name in names}):
         errors.append(
             f"{name} is stopped, but {release} would run it. If it may run, run "
-            f"`raftpi one-board start {name}` first. Otherwise drop the entry with the present "
-            "release"
+            f"`raftpi one-board start {name}` first. Otherwise drop it with the present release"
         )
     return errors
 

@@ -28,9 +28,9 @@
   ansible.builtin.include_tasks: check_wishes.yml
   when: raftpi_has_entries and 'one-board-wishes' not in raftpi_release_features.features
 
-- name: Check that all boards have the same entries
+- name: Check that all boards have the same services and jobs
   ansible.builtin.assert:
     that: groups['raftpi'] | map('extract', hostvars) | map(attribute='raftpi_one_board', default={}) | map('raftpi_as_toml') | unique | length == 1
-    fail_msg: "raftpi_one_board must be the same for all boards, so put it below `vars`. To limit an entry, give it `boards: [pi1, pi2]`"
+    fail_msg: "raftpi_one_board must be the same for all boards, so put it below `vars`. To limit a service or job, give it `boards: [pi1, pi2]`"
     quiet: true
   any_errors_fatal: true

@@ -3,7 +3,7 @@
 - name: Check the stops and the preferred boards
   any_errors_fatal: true
   block:
-    - name: Ask the cluster which entries are stopped
+    - name: Ask the cluster which services and jobs are stopped
       ansible.builtin.command: "{{ raftpi_stops_command }}"
       register: raftpi_stops_result
       changed_when: false
@@ -11,7 +11,7 @@
       check_mode: false
       when: raftpi_survey.is_installed and raftpi_surveys | raftpi_knows_wishes
 
-    - name: Check that no entry is stopped or prefers a board
+    - name: Check that no service or job is stopped or prefers a board
       ansible.builtin.assert:
         that: raftpi_wish_errors == []
         fail_msg: "Nothing was installed. {{ raftpi_wish_errors | join('. ') }}"

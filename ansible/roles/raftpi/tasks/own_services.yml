@@ -17,7 +17,7 @@
       when: raftpi_has_entries and not (ansible_check_mode and raftpi_survey.current != raftpi_release)
       any_errors_fatal: true
       block:
-        - name: Copy the entries to the memory of the board
+        - name: Copy the services and jobs to the memory of the board
           ansible.builtin.copy:
             content: "# Written by Ansible\n{{ raftpi_one_board | raftpi_as_toml }}"
             dest: "{{ raftpi_entries_copy }}"
@@ -26,7 +26,7 @@
           check_mode: false
           diff: false
 
-        - name: Check the entries, and compare them with the board
+        - name: Check the services and jobs, and compare them with the board
           ansible.builtin.command: "{{ raftpi_apply_entries }} --dry-run"
           register: raftpi_entry_preview
           changed_when: raftpi_entries_differ
@@ -41,7 +41,7 @@
             quiet: true
           when: raftpi_entry_changes | raftpi_needs_all_boards and not ansible_check_mode
 
-        - name: Print what is to do for the entries
+        - name: Print what is to do for the services and jobs
           ansible.builtin.debug:
             msg: "{{ raftpi_entry_changes | map(attribute='text') | map('regex_replace', '^', inventory_hostname ~ ': ') }}"
           when: raftpi_entries_differ
@@ -93,7 +93,7 @@
       when: raftpi_entry_notes != []
       run_once: true
 
-    - name: Warn of what does not work well with the entries
+    - name: Warn of what does not work well with the services and jobs
       ansible.builtin.debug:
         msg: "{{ raftpi_entry_warnings }}"
       vars:
