@@ -7,6 +7,9 @@
 # or `boards`, in the same way. The variable PYTHON can set
 # the interpreter. The stamps in VENV contain a checksum of pyproject.toml, to detect changes.
 # Only `test` follows constraints.txt: users get the versions that suit their computers.
+#
+# VENV/place marks an environment that this script has created. Only such a one is ever deleted, as
+# with the EXTRA `clean`. The user's own one gets the packages that it lacks.
 set -eu
 
 venv=$1
@@ -63,10 +66,12 @@ recipe() {
     if [ "$1" = test ]; then cksum <constraints.txt; fi
 }
 
-# The environment is usable if it was created in this directory, with the interpreter in PYTHON.
+is_ours() { [ -f "$venv/place" ]; }
+
+# The environment is usable if it was not moved, and has the interpreter in PYTHON.
 is_usable() {
     is_new_enough "$venv/bin/python" || return 1
-    [ -f "$venv/place" ] && [ "$(cat "$venv/place")" = "$PWD" ] || return 1
+    if is_ours && [ "$(cat "$venv/place")" != "$PWD" ]; then return 1; fi
     [ -n "${PYTHON:-}" ] || return 0
     base='import sys; print(sys.base_prefix, sys.version)'
     [ "$("$PYTHON" -c "$base" 2>/dev/null)" = "$("$venv/bin/python" -c "$base")" ]
@@ -88,10 +93,18 @@ install_packages() {
         *) set -- -e ".[$extras]" ;;
     esac
     "$venv/bin/python" -m pip -qq --disable-pip-version-check install "$@" || return
-    printf '%s\n' "$PWD" >"$venv/place"
     IFS=,
     for included in $extras; do recipe "$included" >"$venv/stamp-$included"; done
 }
+
+if [ "$extra" = clean ]; then
+    if is_ours; then
+        rm -rf "$venv"
+    elif [ -e "$venv" ]; then
+        say "$venv stays, because make has not created it."
+    fi
+    exit 0
+fi
 
 # The owner's command `raftpi` is a link into this environment, so it must not get smaller.
 if [ "$extra" = wheel ] && [ -f "$venv/stamp-boards" ]; then extra=boards; fi
@@ -105,6 +118,18 @@ fi
 if [ "$extra" = boards ] && is_usable && [ -f "$stamp" ]; then
     say "Updating $venv"
     install_packages || say "WARNING: $venv could not be updated. Going on with its present packages."
+    exit 0
+fi
+
+if [ -e "$venv" ] && ! is_ours; then
+    remedy="delete it, or choose another directory: make VENV=DIR $extra"
+    [ -f "$venv/pyvenv.cfg" ] || fail "$venv exists, but is no virtual environment; $remedy"
+    is_usable || fail "Your $venv does not have ${PYTHON:-Python $oldest or newer}; $remedy"
+    say "Installing the packages for \`make $extra\` in your $venv (this may take two minutes)"
+    # uv creates environments without pip.
+    [ -e "$venv/bin/pip" ] || "$venv/bin/python" -m ensurepip --default-pip >/dev/null ||
+        fail "Your $venv has no pip; $remedy"
+    install_packages
     exit 0
 fi
 
@@ -125,9 +150,8 @@ if ! "$python" -c 'import ensurepip, venv' >/dev/null 2>&1; then
 fi
 
 # Create it completely new, without packages that were removed from pyproject.toml.
-if [ -e "$venv" ] && [ ! -f "$venv/pyvenv.cfg" ]; then
-    fail "$venv exists, but is no virtual environment; delete it, or choose another directory: make VENV=DIR $extra"
-fi
 rm -rf "$venv"
+mkdir -p "$venv"
+printf '%s\n' "$PWD" >"$venv/place"
 "$python" -m venv "$venv"
 install_packages

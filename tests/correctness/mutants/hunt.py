@@ -13,6 +13,7 @@ from tests import ROOT
 from tests.correctness.mutants.catalogue import mutant_named
 from tests.correctness.mutants.mutant import COORDINATION
 from tests.correctness.mutants.plugin import VARIABLE
+from tests.support.plain_pytest import ALL_TESTS
 
 SEED_COUNT = 40
 # Runs with watches, leases and locks are short.
@@ -95,7 +96,7 @@ def hunt_with_tests(name: str, tests: Sequence[str] = TESTS) -> Catch:
     words = [sys.executable, "-m", "pytest", "-x", "-q", "-p", "tests.correctness.mutants.plugin"]
     # Most of these tests take less time than loading plugins that they do not use.
     variables = {VARIABLE: name, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    done = _run([*words, "-p", "no:cacheprovider", *tests], variables)
+    done = _run([*words, "-p", "no:cacheprovider", "-m", ALL_TESTS, *tests], variables)
     _check_fits(
         name,
         "\n".join(re.findall(r"^(?:E |INTERNALERROR>).*", done.stdout + done.stderr, re.MULTILINE)),

@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -26,13 +25,13 @@ from tests.deployment.systemd.unit_file import (
     WIFI_COPY_PATH,
     WIFI_TIMER,
 )
+from tests.support.programs import need
 
 pytestmark = pytest.mark.root
 
 EXPOSURE = 1.5
 # systemd 252 of Debian bookworm does not know the settings for the back-off, which came with 254.
 NEWER_KEYS = ("RestartSteps", "RestartMaxDelaySec")
-INSTALL_LIMIT_S = 600
 
 
 def run(*words: str) -> subprocess.CompletedProcess[str]:
@@ -43,14 +42,8 @@ def run(*words: str) -> subprocess.CompletedProcess[str]:
 @pytest.fixture(scope="module", autouse=True)
 def systemd_is_installed() -> None:
     """Skip without systemd's programs. They can check units even in a container without systemd."""
-    if shutil.which("systemd-analyze") and shutil.which("systemd-sysusers"):
-        return
-    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
-    for words in (["update"], ["install", "-y", "--no-install-recommends", "systemd"]):
-        command = ["apt-get", "-qq", *words]
-        subprocess.run(
-            command, check=True, capture_output=True, env=environment, timeout=INSTALL_LIMIT_S
-        )
+    need("systemd-analyze", package="systemd")
+    need("systemd-sysusers", package="systemd")
 
 
 @pytest.mark.parametrize(

@@ -24,6 +24,8 @@ from tests.support.soak import soak_except, soak_size
 DONE_COUNT = 3
 # About the operations of the flash from one snapshot to the next.
 CUT_WITHIN = 60
+# It decides the faults, but not the timing of the processes.
+SEED = 1
 
 LIST_FILES = """
 import sys, vfs
@@ -47,6 +49,7 @@ class Faults:
         self.workload = workload
         self.client = client
         self.micropython = micropython
+        self.random = random.Random(SEED)
         self.quorum = len(cluster.devices) // 2 + 1
         self.cut_count = self.cut_snapshot_count = 0
 
@@ -120,7 +123,7 @@ class Faults:
 
     def cut_power(self, victims):
         for device in victims:
-            device.cut_power_in(random.randint(1, CUT_WITHIN))
+            device.cut_power_in(self.random.randint(1, CUT_WITHIN))
         self.cluster.wait_until(lambda: not any(one.is_on for one in victims), "the power fails")
         self.cut_count += len(victims)
         # A snapshot is written under this name, and then renamed.
@@ -137,7 +140,7 @@ class Faults:
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
 
     def shuffled(self):
-        return random.sample(self.cluster.devices, len(self.cluster.devices))
+        return self.random.sample(self.cluster.devices, len(self.cluster.devices))
 
     def write(self):
         """Commit an entry that no member has that is off now, and return its index."""
@@ -187,7 +190,7 @@ def test_the_history_is_linearizable(built, micropython, tmp_path, member_count,
                 faults.wipe,
             ]
             for _ in range(round_count):
-                for fault in random.sample(kinds, len(kinds)):
+                for fault in faults.random.sample(kinds, len(kinds)):
                     print(fault.__name__)  # shown if the test fails
                     fault()
                     cluster.wait_until_whole()

@@ -262,3 +262,33 @@ def test_another_directory_is_never_deleted(machine: Machine) -> None:
     assert finished.returncode == 1
     assert "is no virtual environment; delete it" in finished.stderr
     assert precious.read_text() == "all of it"
+
+
+@pytest.fixture
+def own_package(machine):
+    """Return a file in an environment that the user has created, as the README says."""
+    venv = machine.repository / ".venv"
+    subprocess.run([machine.bin / "python3", "-m", "venv", venv], check=True)
+    machine.calls()
+    (venv / "bin/pip").touch()
+    return venv / "bin/pip"
+
+
+def test_the_environment_of_the_user_gets_the_packages_and_stays(machine, own_package):
+    for release in ("1", "2"):
+        (machine.repository / "pyproject.toml").write_text(f"# release {release}")
+        assert machine.make("test").returncode == 0
+        assert machine.make("demo").returncode == 0
+        assert machine.calls() == creation_calls("demo,firmware,test")[1:]
+    assert "stays" in machine.make("clean").stderr
+    machine.add_mark("python-is-old")
+    refused = machine.make("test")
+    assert (refused.returncode, "make VENV=DIR test" in refused.stderr) == (1, True)
+    assert own_package.exists()
+
+
+def test_clean_deletes_an_environment_whose_installation_has_failed(machine):
+    machine.add_mark("offline")
+    assert machine.make("test").returncode == 1
+    machine.make("clean")
+    assert not (machine.repository / ".venv").exists()

@@ -33,6 +33,10 @@ def pip(*arguments: str | Path, python: str | Path = sys.executable) -> None:
 
 def run(command: list[str | Path], **settings: object) -> str:
     """Run a command and return its output. Raises AssertionError with the output if it fails."""
+    # The working tree must not hide what was installed.
+    settings.setdefault(
+        "env", {name: os.environ[name] for name in os.environ.keys() - {"PYTHONPATH"}}
+    )
     done = subprocess.run(  # type: ignore[call-overload]  # arguments of subprocess.run
         command,
         stdin=subprocess.DEVNULL,

@@ -16,6 +16,7 @@ from raftpi.system import portable
 from raftpi.system.process import process_state
 from raftpi.system.waiting import wait_until
 from raftpi.transport.connection_limit import set_descriptor_limit
+from tests import ROOT
 from tests.support.programs import need
 
 
@@ -23,7 +24,7 @@ from tests.support.programs import need
 def python(tmp_path):
     need("/bin/ps", package="procps")
     as_macos = {
-        "PYTHONPATH": str(Path(__file__).with_name("as_macos")),
+        "PYTHONPATH": f"{Path(__file__).with_name('as_macos')}:{ROOT}",
         "FULL_SYNCS": str(tmp_path / "syncs"),
     }
 
