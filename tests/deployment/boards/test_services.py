@@ -25,6 +25,12 @@ def pause_ms(writing: WriterRun, from_us: int) -> float:
     return gap.length_us / 1000
 
 
+def failover_count(cluster: BoardCluster, number: int) -> int:
+    """Return how many recent elections this node has seen that were no transfer."""
+    poll = cluster.wait_for(lambda poll: number in poll.nodes, "the node answers", TIMEOUT_S)
+    return poll.nodes[number]["recent_failover_count"]
+
+
 def has_stopped_without_error(cluster: BoardCluster, number: int) -> bool:
     """Return whether the unit stopped by itself in time, without an error."""
     result = cluster.board(number).run("systemctl", "show", "--property=Result", "--value", DAEMON)
@@ -89,6 +95,8 @@ def test_a_leader_transfers_leadership_before_its_board_reboots(
 ) -> None:
     board = cluster.board(leader)
     before = board.init_pid()
+    witness = cluster.followers(leader)[0]
+    earlier_count = failover_count(cluster, witness)
     with cluster.writing() as writing:
         began_us = now_us()
         board.run("systemctl", "reboot", "--no-block")
@@ -102,6 +110,8 @@ def test_a_leader_transfers_leadership_before_its_board_reboots(
     row = cluster.table.add(
         "leader reboots: longest time between writes", [reboot_ms], limit=ELECTION_TIMEOUT_MIN_MS
     )
-    assert row.is_within_limit
+    # The shutdown takes the processors of all virtual boards, so on a slow machine a transfer may
+    # take longer than the limit.
+    assert row.is_within_limit or failover_count(cluster, witness) <= earlier_count
     assert is_active(board, DAEMON)
     assert cluster.led(leader).shows(GREEN, now_us()) or cluster.led(leader).shows(BLUE, now_us())

@@ -16,12 +16,13 @@ from tests.deployment.kubernetes.bench import images
 from tests.deployment.kubernetes.bench.sandbox import PROJECT
 from tests.deployment.kubernetes.prometheus import prometheus
 from tests.deployment.kubernetes.release import API, CHART, NAME, RELEASE, Release, is_ready
+from tests.deployment.kubernetes.return_limit import MEASURE_START, return_limit_s
 from tests.deployment.kubernetes.writer_pod import PYTHON, WriterPod
 from tests.support.soak import soak_size
 from tests.support.waiting import WaitTimeout
 
-# The longest pause of writes: when the leader fails, during a change, and after pods run again.
-FAILOVER_S, CHANGE_S, RETURN_S = 0.5, 1.0, 5.0
+# The longest pause of writes: when the leader fails, and during a change.
+FAILOVER_S, CHANGE_S = 0.5, 1.0
 THREE = [f"{NAME}-{ordinal}" for ordinal in range(3)]
 BACKUP = f"{NAME}-backup-0"
 RESTORE = (
@@ -69,10 +70,13 @@ class Trial:
             raise
 
     @contextmanager
-    def step(self, name: str, bound_s: float, *, replicas: int = 3) -> Iterator[Release]:
+    def step(
+        self, name: str, bound_s: float | None = None, *, replicas: int = 3
+    ) -> Iterator[Release]:
         """Begin with this many nodes, and check how long writes pause during the block.
 
-        With the bound RETURN_S, the pause counts from the start of the last pod.
+        Without a bound, the block stops a majority. The pause then counts from the start of the
+        last pod, and has the limit of return_limit.py.
         """
         with self.reported():
             self.have(replicas)
@@ -81,9 +85,13 @@ class Trial:
             start_us = now_us()
             yield self.release
             self.writer.wait_for_progress()
-            from_us = self.release.running_since_us() if bound_s == RETURN_S else start_us
+            from_us = self.release.running_since_us() if bound_s is None else start_us
             pause_s = self.writer.longest_pause_s(from_us)
-            self.note(name, start_us, f"longest pause {pause_s:5.2f} s (at most {bound_s:g} s)")
+            if bound_s is None:
+                start_s = float(self.writer.run(PYTHON, "-c", MEASURE_START))
+                bound_s = return_limit_s(start_s)
+                name += f" (a start: {start_s:.2f} s)"
+            self.note(name, start_us, f"longest pause {pause_s:5.2f} s (at most {bound_s:.1f} s)")
             assert from_us >= start_us
             assert self.release.leader()["cluster_id"] == cluster
             assert self.release.secrets() == self.secrets
@@ -293,7 +301,7 @@ def test_new_keys_of_all_nodes_reach_the_pods_and_the_running_writer(trial):
 
 @pytest.mark.parametrize("count", [pytest.param(2, marks=pytest.mark.soak), 3])
 def test_a_majority_of_the_pods_is_deleted(trial, count):
-    with trial.step(f"{count} of 3 pods deleted", RETURN_S) as release:
+    with trial.step(f"{count} of 3 pods deleted") as release:
         leader = release.leader()["name"]
         pods = sorted(THREE, key=lambda pod: pod != leader)[:count]
         release.wait_until_whole(3, without=delete(release, pods))
@@ -301,7 +309,7 @@ def test_a_majority_of_the_pods_is_deleted(trial, count):
 
 @pytest.mark.soak
 def test_scaling_to_zero_and_back_keeps_the_members(trial):
-    with trial.step("scaled to 0 and back", RETURN_S) as release:
+    with trial.step("scaled to 0 and back") as release:
         replicas = [node["replica_id"] for node in release.statuses()]
         scale_with_kubectl(release, 0)
         release.wait(lambda: not release.pods(), "all pods are gone")
