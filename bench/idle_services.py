@@ -1,8 +1,8 @@
 """What daemon and holders take on an idle board with four entries (root).
 
-    python -m bench.idle_services OTHER_TREE
+    python -m bench.idle_services [OTHER_TREE]
 
-Boards of this source tree and of the other one run at the same time (bench/systemd_boards.py).
+The boards are those of bench/systemd_boards.py. Those of another source tree run at the same time.
 This also needs the packages mosquitto and mosquitto-clients.
 """
 
@@ -87,10 +87,17 @@ def costs(machines: list[Machine], duration_s: float) -> list[Cost]:
     ]
 
 
-def measure(other_tree: Path, timing: str, duration_s: float) -> None:
+def cell(own: float, other: float | None = None) -> str:
+    """Return a figure, and its ratio to that of the other tree if there is one."""
+    if other is None:
+        return f"{own:.1f}"
+    return f"{own:.1f} ÷ {other:.1f} = {own / other:.2f}"
+
+
+def measure(trees: list[Path], timing: str, duration_s: float) -> None:
     """Print the rows of a timing. First the holder leads the cluster, and then the standby."""
     with ExitStack() as stack:
-        clusters = [Boards(stack, tree, timing, FILES) for tree in (other_tree, OWN_TREE)]
+        clusters = [Boards(stack, tree, timing, FILES) for tree in trees]
         for leader in (HOLDER, STANDBY):
             for boards in clusters:
                 boards.gather(SERVICES, HOLDER, leader)
@@ -98,25 +105,25 @@ def measure(other_tree: Path, timing: str, duration_s: float) -> None:
             machines = [boards.machines[n] for n in (HOLDER, STANDBY) for boards in clusters]
             found = iter(costs(machines, duration_s))
             for board, role in ((HOLDER, "holds all"), (STANDBY, "standby")):
-                other = next(found)
-                own = next(found)
+                by_tree = [next(found) for _ in trees]
                 cells = [timing, role, "leader" if board == leader else "follower"]
-                for other_figure, own_figure in zip(other, own, strict=True):
-                    cells.append(f"{own_figure:.1f} ÷ {other_figure:.1f}")
-                    cells.append(f"{own_figure / other_figure:.2f}")
+                cells += [cell(*figures) for figures in zip(*by_tree, strict=True)]
                 print(f"| {' | '.join(cells)} |", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("other", type=Path, help="the source tree of another release")
+    parser.add_argument("other", type=Path, nargs="?", help="the source tree of another release")
     parser.add_argument("--timings", nargs="+", default=["wifi", "wired"])
     parser.add_argument("--seconds", type=float, default=90, help="the time for each row")
     arguments = parser.parse_args()
-    print("| timing | board | node | processor, s per hour | ratio | memory, MB | ratio |")
-    print("|---|---|---|---|---|---|---|")
+    trees = [OWN_TREE]
+    if arguments.other is not None:
+        trees.append(arguments.other)
+    print("| timing | board | node | processor, s per hour | memory, MB |")
+    print("|---|---|---|---|---|")
     for timing in arguments.timings:
-        measure(arguments.other, timing, arguments.seconds)
+        measure(trees, timing, arguments.seconds)
 
 
 if __name__ == "__main__":
