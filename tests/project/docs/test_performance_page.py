@@ -19,12 +19,16 @@ def test_the_page_names_the_versions_that_were_measured() -> None:
     # Until a version is released, the figures may be those of the release before it.
     released = re.findall(r"^## ([\d.]+)$", (report.ROOT / "CHANGELOG.md").read_text(), re.M)
     allowed = {raftpi.__version__, released[0]}
-    if released[0] == "0.6.0":  # which was released with the figures of 0.5.0
-        allowed.add("0.5.0")
     assert versions["raftpi"] in allowed
     page = (report.ROOT / "docs" / "PERFORMANCE.md").read_text()
     for name in ("raftpi", "etcd"):
         assert f"{name} {versions[name]}" in page
+
+
+@pytest.mark.parametrize("row", ["loss", "hand-over"])
+def test_a_row_with_much_loss_has_nine_rounds(row) -> None:
+    for figures in results.read()["results"]["card"][row].values():
+        assert len(figures["value"]) + len(figures.get("failures", [])) >= 9
 
 
 def test_the_pages_show_every_row_that_is_measured() -> None:
