@@ -17,7 +17,7 @@ _OTHER_COMMANDS = {
     "rm": "delete",
     "ls": "list",
     "scan": "list",
-    "snapshot": "backup",
+    "snapshot": "backup or restore",
     "dump": "export",
     "load": "import",
     "kv": "put, get, delete or list",
@@ -50,8 +50,8 @@ _OTHER_OPTIONS = {
 }
 _QUESTIONS = (
     *("status", "state", "stat", "stats", "info", "health", "ping", "check", "is-active"),
-    *("list", "ls", "ps", "top", "show", "get", "look", "describe", "inspect", "timetolive"),
-    *("who", "where", "leader", "running", "services", "jobs", "starts", "stops", "moves"),
+    *("list", "ls", "ps", "top", "show", "get", "look", "describe", "inspect", "ttl"),
+    *("who", "where", "leader", "running", "services", "jobs", "timetolive"),
 )
 # What answers a question that follows these words. For all others it is `raftpi status`.
 _ANSWERS = {
@@ -61,6 +61,8 @@ _ANSWERS = {
     "raftpi upgrade": "status",
     "raftpi keys": "show, or raftpi list",
     "raftpi lease": "ttl or locks",
+    "raftpi kv": "get or list",
+    "raftpi elect": "locks",
     "raftpi session": "locks",
     "raftpi snapshot": "doctor",
     "raftpi service": "status",
@@ -80,14 +82,17 @@ def meant_command(before: str, words: Sequence[str], known: Collection[str]) -> 
         if len(words) > 1 and words[1].lower() in _QUESTIONS:
             return _ANSWERS.get(f"{before} {word}", _OTHER_COMMANDS[word])
         return _OTHER_COMMANDS[word]
+    for question in _QUESTIONS:
+        if question in known and question.startswith(word):
+            return question
     answer = _ANSWERS.get(before, "raftpi status")
-    if word in _QUESTIONS:
+    if _is_question(word, known):
         return answer
     if corrected := _corrected(word, list(known)):
         return corrected
     if _corrected(word, _QUESTIONS):
         return answer
-    if before == "raftpi keys":
+    if before == "raftpi keys" and not word.isalpha():
         return "raftpi list"  # `KEYS pattern` of Redis
     return None
 
@@ -100,6 +105,13 @@ def meant_option(word: str, known: Collection[str]) -> str | None:
     options = {option.lstrip("-"): option for option in known}
     corrected = _corrected(word.strip("-").lower(), list(options))
     return None if corrected is None else options[corrected]
+
+
+def _is_question(word: str, known: Collection[str]) -> bool:
+    """Return whether a word is or begins a question, or asks about an action, like "moved"."""
+    if any(question.startswith(word) for question in _QUESTIONS):
+        return True
+    return word.endswith(("s", "ed")) and word[:-1] in known
 
 
 def _corrected(word: str, names: Sequence[str]) -> str | None:

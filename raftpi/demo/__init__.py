@@ -44,7 +44,7 @@ def require_packages(*, screen: bool) -> None:
     if missing:
         raise UsageError(
             f"the demo needs {' and '.join(missing)}. In a clone of the repository, run: "
-            "pip install '.[demo]'"
+            "pip install -e '.[demo]'"
         )
 
 

@@ -71,7 +71,7 @@ def with_traces(app: ASGIApp, client: AsyncClient, node_name: str) -> ASGIApp:
     except ImportError as error:
         raise ConfigurationError(
             f"a package for tracing is missing ({error}). In a clone of the repository, run: "
-            f"pip install '.[otel]'; or turn tracing off with {EXPORTER}=none"
+            f"pip install -e '.[otel]'; or turn tracing off with {EXPORTER}=none"
         ) from error
 
 

@@ -32,7 +32,7 @@ def web(arguments: "Namespace") -> int:
         raise ConfigurationError(
             f"the gateway needs the Python module {error.name}. On a board: sudo apt install "
             "python3-starlette python3-uvicorn python3-prometheus-client. In a clone of the "
-            "repository: pip install '.[demo]'"
+            "repository: pip install -e '.[demo]'"
         ) from error
 
     return run(arguments.config, arguments.listen)

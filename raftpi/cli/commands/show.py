@@ -49,7 +49,7 @@ def _start_dashboard(client: "Client", endpoints: Sequence[str], stack: ExitStac
     """
     members = client.members()
     if not has_web():
-        return "No dashboard: its packages are missing. In the clone, run: pip install '.[demo]'"
+        return "No dashboard: its packages are missing. In the clone: pip install -e '.[demo]'"
     try:
         from raftpi.web.laptop import LaptopGateway
 

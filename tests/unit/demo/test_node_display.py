@@ -55,7 +55,7 @@ def test_the_age_of_contacts_includes_the_age_of_the_status() -> None:
         1, peers=(replace(peers[0], heard_us_ago=-1), replace(peers[1], heard_us_ago=2_500_000))
     )
     shown = display(status, age_us=100_000)
-    assert contacts_text(shown) == "seen 2:- 3:3s ago"
+    assert contacts_text(shown) == "seen 3:3s ago"
     assert [peer.is_recent for peer in shown.contacts] == [False, False]
 
 

@@ -177,7 +177,7 @@ def test_the_error_for_missing_packages_names_the_installation_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda _name: None)
-    with pytest.raises(UsageError, match=r"gpiozero and Textual.*pip install '\.\[demo\]'"):
+    with pytest.raises(UsageError, match=r"gpiozero and Textual.*pip install -e '\.\[demo\]'"):
         demo.require_packages(screen=True)
     with pytest.raises(UsageError, match=r"needs gpiozero\."):
         demo.require_packages(screen=False)
