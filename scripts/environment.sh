@@ -122,7 +122,7 @@ if [ "$extra" = boards ] && is_usable && [ -f "$stamp" ]; then
 fi
 
 if [ -e "$venv" ] && ! is_ours; then
-    remedy="delete it, or choose another directory: make VENV=DIR $extra"
+    remedy="delete it, or choose another directory with VENV=DIR"
     [ -f "$venv/pyvenv.cfg" ] || fail "$venv exists, but is no virtual environment; $remedy"
     is_usable || fail "Your $venv does not have ${PYTHON:-Python $oldest or newer}; $remedy"
     say "Installing the packages for \`make $extra\` in your $venv (this may take two minutes)"

@@ -31,7 +31,7 @@ def pytest_load_initial_conftests() -> None:
             "In the clone, run: pip install -c constraints.txt -e '.[firmware,test]'"
         )
         # After an ImportError in a conftest.py, pytest calls no hook that could print this last.
-        atexit.register(print, text, file=sys.stderr)
+        atexit.register(print, text, file=sys.__stderr__)
     if not children_import_this_tree():
         paths = [str(ROOT), os.environ.get("PYTHONPATH")]
         os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, paths))

@@ -1,6 +1,7 @@
 """The commands of the checklist for real boards in TESTED.md work on virtual boards."""
 
 import re
+import textwrap
 
 import pytest
 
@@ -62,7 +63,7 @@ def test_the_watchdog_restarts_a_frozen_daemon(laptop):
     frozen = main_pid(BOARD, DAEMON)
     assert on_a_board("STOP") == ""
     wait_until(
-        lambda: main_pid(BOARD, DAEMON) != frozen and is_active(BOARD, DAEMON), "it restarts", 60, 1
+        lambda: main_pid(BOARD, DAEMON) != frozen and is_active(BOARD, DAEMON), "it restarts", 30, 1
     )
     assert "Watchdog timeout" in journal(BOARD, DAEMON, 300)
 
@@ -81,11 +82,18 @@ def test_another_board_answers_at_the_address(laptop):
         return re.findall(r"ssh-ed25519 \S+", LAPTOP.attempt(*command("keyscan").split()).stdout)
 
     (lines,) = blocks(PAGE, "yaml", "raftpi_one_board")
-    with (laptop.clone / "ansible/inventory.yml").open("a") as inventory:
-        inventory.writelines(f"    {line}\n" for line in lines.splitlines())
+    inventory = laptop.clone / "ansible/inventory.yml"
+    before = inventory.read_text()
+    inventory.write_text(before + textwrap.indent(lines, "    "))
     laptop.run("make boards")
     on_the_laptop(laptop, "one-board move")
     (first,) = host_key()
     assert first in BOARD.path("/etc/ssh/ssh_host_ed25519_key.pub").read_text()
     BOARD.cut_together([BOARD])
-    wait_until(lambda: host_key() not in ([], [first]), "another board answers", 60, 1)
+    wait_until(lambda: host_key() not in ([], [first]), "another board answers", 30, 1)
+    BOARD.power_on()
+    BOARD.wait_until_up()
+    wait_for_names()
+    inventory.write_text(before)
+    laptop.answer("make boards", "y")
+    assert host_key() == []

@@ -105,13 +105,15 @@ def test_a_leader_transfers_leadership_before_its_board_reboots(
         )
         reboot_ms = pause_ms(writing, began_us)
         board.wait_until_up()
+        boot_ms = (now_us() - began_us) / 1000
         assert cluster.wait_until_healthy() != leader
     writing.assert_no_write_lost()
     row = cluster.table.add(
         "leader reboots: longest time between writes", [reboot_ms], limit=ELECTION_TIMEOUT_MIN_MS
     )
     # The shutdown takes the processors of all virtual boards, so on a slow machine a transfer may
-    # take longer than the limit.
+    # take longer than the limit. It is still a small part of the reboot.
     assert row.is_within_limit or failover_count(cluster, witness) <= earlier_count
+    assert reboot_ms < max(ELECTION_TIMEOUT_MIN_MS, boot_ms / 4)
     assert is_active(board, DAEMON)
     assert cluster.led(leader).shows(GREEN, now_us()) or cluster.led(leader).shows(BLUE, now_us())

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from raftpi.errors import Timeout, Unavailable
 from raftpi.local_cluster.cluster import LocalCluster
+from tests import ROOT
 from tests.support.waiting import WaitTimeout, wait_until
 
 PATIENCE_S = 90
@@ -68,7 +69,7 @@ class Terminal:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             cwd=self.home,
-            env={"HOME": str(self.home), "PATH": path, **environment},
+            env={"HOME": str(self.home), "PATH": path, "PYTHONPATH": str(ROOT), **environment},
             encoding="utf-8",
             start_new_session=True,
         )

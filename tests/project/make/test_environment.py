@@ -283,7 +283,7 @@ def test_the_environment_of_the_user_gets_the_packages_and_stays(machine, own_pa
     assert "stays" in machine.make("clean").stderr
     machine.add_mark("python-is-old")
     refused = machine.make("test")
-    assert (refused.returncode, "make VENV=DIR test" in refused.stderr) == (1, True)
+    assert (refused.returncode, "VENV=DIR" in refused.stderr) == (1, True)
     assert own_package.exists()
 
 

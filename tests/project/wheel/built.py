@@ -34,9 +34,8 @@ def pip(*arguments: str | Path, python: str | Path = sys.executable) -> None:
 def run(command: list[str | Path], **settings: object) -> str:
     """Run a command and return its output. Raises AssertionError with the output if it fails."""
     # The working tree must not hide what was installed.
-    settings.setdefault(
-        "env", {name: os.environ[name] for name in os.environ.keys() - {"PYTHONPATH"}}
-    )
+    environment = dict(settings.pop("env", os.environ))
+    environment.pop("PYTHONPATH", None)
     done = subprocess.run(  # type: ignore[call-overload]  # arguments of subprocess.run
         command,
         stdin=subprocess.DEVNULL,
@@ -44,6 +43,7 @@ def run(command: list[str | Path], **settings: object) -> str:
         stderr=subprocess.STDOUT,
         text=True,
         check=False,
+        env=environment,
         **settings,
     )
     assert done.returncode == 0, f"{command} ended with {done.returncode}:\n{done.stdout}"
