@@ -133,3 +133,14 @@ def test_no_board_is_set_up_with_its_data_in_memory(ansible, tmp_path):
     text = run_tasks(ansible, tmp_path, "check_data_medium", raftpi_extra_settings=settings)
     assert "not yet on pi1 is in memory" in text
     assert "msg: continues" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
+def test_a_recovery_warns_before_an_unfinished_cluster_is_given_up(ansible, tmp_path):
+    (tmp_path / "pi1").mkdir()
+    (tmp_path / "pi1/identity.new-cluster").touch()
+    directory = str(tmp_path / "{{ inventory_hostname }}")
+    text = run_tasks(ansible, tmp_path, "warn_of_prepared_cluster", raftpi_data_directory=directory)
+    assert "WARNING: pi1 has the unfinished new cluster" in text
+    assert "WARNING: pi2" not in text

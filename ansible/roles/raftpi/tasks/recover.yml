@@ -76,6 +76,10 @@
   when: raftpi_recovery_state.state == "lost" and raftpi_unconfirmed_lost_names != []
   run_once: true
 
+- name: Warn of the new cluster of an interrupted run
+  ansible.builtin.include_tasks: warn_of_prepared_cluster.yml
+  when: raftpi_recovery_state.state == "lost" and _raftpi_probe.rc | default(0) == 12
+
 - name: Print that the cluster works
   ansible.builtin.debug:
     msg: The cluster works, so no new one is made
