@@ -22,7 +22,7 @@ from raftpi.transport.client_protocol import (
 )
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import SILENCE, FakeCluster, FakeNode
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.unit.client.async_adapter import MakeClient
 from tests.unit.client.test_lifetime import in_child
 
@@ -37,8 +37,10 @@ def other(cluster: FakeCluster) -> Iterator[Client]:
 
 
 def pass_s(duration_s: float) -> None:
-    """Let real time pass, while nodes and leases go on."""
-    threading.Event().wait(duration_s)
+    """Let time pass on the client's clock, real or virtual, while nodes and leases go on."""
+    end_us = clock.now_us() + duration_s * 1_000_000
+    while (left_us := end_us - clock.now_us()) > 0:
+        threading.Event().wait(left_us / 1_000_000)
 
 
 def silent(node: FakeNode, request: Request) -> str:
@@ -128,6 +130,7 @@ def test_a_lock_is_held_while_leaders_change(cluster: FakeCluster, client: Clien
         lease.check()
 
 
+@within_virtual(TIMEOUT_S)
 def test_unanswered_renewals_are_sent_again(cluster: FakeCluster, client: Client) -> None:
     seen: Counter[int] = Counter()
 
@@ -143,6 +146,7 @@ def test_unanswered_renewals_are_sent_again(cluster: FakeCluster, client: Client
     assert all(lease.is_held for lease in leases)
 
 
+@within_virtual(TIMEOUT_S)
 def test_the_search_for_the_leader_sends_few_requests(cluster: FakeCluster, client: Client) -> None:
     cluster.leader = 3
     lease = client.lease(2 * SHORT_S)

@@ -15,8 +15,9 @@ from raftpi.client.io import pool as pool_module
 from raftpi.errors import LeaseLost, LockLost, Unavailable, UsageError
 from raftpi.system import clock
 from raftpi.transport.client_protocol import RenewRequest, WatchRequest
+from tests.support.clocks import within_virtual
 from tests.support.fake_node import FakeCluster
-from tests.support.waiting import until, wait_until
+from tests.support.waiting import TIMEOUT_S, until, wait_until
 from tests.unit.client.test_locks import SHORT_S, pass_s, silent
 from tests.unit.client.test_shared_locks import lose, own, pool, waiting_count  # noqa: F401
 
@@ -47,15 +48,16 @@ KINDS = pytest.mark.parametrize("what", ["lease", "lock", "election"])
 @pytest.mark.parametrize("why", ["no renewal was confirmed", "has ended"])
 def test_a_holder_is_told_of_the_loss_without_asking(cluster, client, what, why) -> None:
     losses = queue.SimpleQueue()
-    held = hold(client, what, losses.put)
-    assert held.wait_lost(0) is False
-    if why == "has ended":
-        # If a grant is answered too late, the client asks for another lease.
-        cluster.revoke(max(cluster.machine.lease_ttls()))
-    else:
-        for node in cluster.nodes.values():
-            node.script = silent
-    loss = losses.get(timeout=10)
+    with within_virtual(TIMEOUT_S):
+        held = hold(client, what, losses.put)
+        assert held.wait_lost(0) is False
+        if why == "has ended":
+            # If a grant is answered too late, the client asks for another lease.
+            cluster.revoke(max(cluster.machine.lease_ttls()))
+        else:
+            for node in cluster.nodes.values():
+                node.script = silent
+        loss = losses.get(timeout=10)
     assert type(loss) is (LeaseLost if what == "lease" else LockLost)
     assert why in str(loss)
     assert held.wait_lost() is True

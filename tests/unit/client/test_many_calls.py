@@ -15,9 +15,9 @@ from raftpi.client.io.request_ids import RequestIds
 from raftpi.command import Put
 from raftpi.errors import RaftpiError, Unavailable
 from raftpi.transport.client_protocol import CommandRequest, QueryRequest
-from tests.support.clocks import suspend
+from tests.support.clocks import suspend, within_virtual
 from tests.support.fake_node import SILENCE
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.unit.client.harness import redirect
 from tests.unit.client.open_sockets import sockets_of
 
@@ -100,6 +100,7 @@ def shared_count(client):
     return len(client._pool._multiplexer._calls) if client._pool._multiplexer else 0
 
 
+@within_virtual(TIMEOUT_S)  # a stall of one second would make a watch stale
 def test_any_number_of_threads_can_wait_for_locks_and_changes(own, threads):
     def hold():
         with own.lock("heater", 60) as lock:
@@ -120,6 +121,7 @@ class Interrupted(BaseException):
 
 
 @pytest.mark.parametrize("is_late", [False, True])
+@within_virtual(TIMEOUT_S)  # a stall of one second would make a watch stale
 def test_an_interrupted_shared_call_keeps_no_lock_and_loses_no_event(
     own, threads, monkeypatch, is_late
 ):
