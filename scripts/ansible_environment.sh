@@ -5,7 +5,8 @@
 #
 # Ansible needs many packages that raftpi must not use, so it has its own environment. The variable
 # PYTHON can set the interpreter. It must be able to create virtual environments, like
-# .venv/bin/python. VENV/stamp contains the list of packages, to detect changes.
+# .venv/bin/python. VENV/stamp contains the list of packages, to detect changes. A directory
+# without it is never deleted.
 set -eu
 
 venv=${1:?usage: scripts/ansible_environment.sh VENV}
@@ -39,12 +40,14 @@ python=${PYTHON:-python3}
 if ! "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1; then
     fail "$python is not Python 3.11 or newer; set another one: PYTHON=.venv/bin/python sh $0 $venv"
 fi
-if [ -e "$venv" ] && [ ! -f "$venv/pyvenv.cfg" ]; then
-    fail "$venv exists, but is no virtual environment; delete it, or choose another directory"
+if [ -e "$venv" ] && [ ! -f "$venv/stamp" ]; then
+    fail "$venv exists, but is no virtual environment that make has created; delete it, or choose another directory"
 fi
 say "Creating $venv for Ansible (only once; this may take two minutes)"
 # Create it completely new, without packages from an older list.
 rm -rf "$venv"
+mkdir -p "$venv"
+: >"$venv/stamp"
 "$python" -m venv "$venv" ||
     fail "$python cannot create virtual environments. On Debian: sudo apt-get install python3-venv"
 # shellcheck disable=SC2086  # one argument per package

@@ -121,9 +121,10 @@ if [ "$extra" = boards ] && is_usable && [ -f "$stamp" ]; then
     exit 0
 fi
 
-if [ -e "$venv" ] && ! is_ours; then
+if { [ -e "$venv" ] || [ -L "$venv" ]; } && ! is_ours; then
     remedy="delete it, or choose another directory with VENV=DIR"
     [ -f "$venv/pyvenv.cfg" ] || fail "$venv exists, but is no virtual environment; $remedy"
+    [ -z "${PYTHON:-}" ] || is_new_enough "$PYTHON" || fail "PYTHON=$PYTHON is not Python $oldest or newer."
     is_usable || fail "Your $venv does not have ${PYTHON:-Python $oldest or newer}; $remedy"
     say "Installing the packages for \`make $extra\` in your $venv (this may take two minutes)"
     # uv creates environments without pip.
@@ -151,7 +152,6 @@ fi
 
 # Create it completely new, without packages that were removed from pyproject.toml.
 rm -rf "$venv"
-mkdir -p "$venv"
+"$python" -m venv "$venv" || { rm -rf "$venv"; exit 1; }
 printf '%s\n' "$PWD" >"$venv/place"
-"$python" -m venv "$venv"
 install_packages

@@ -90,6 +90,7 @@ def test_an_incomplete_environment_is_created_again(machine: Machine) -> None:
 def test_another_directory_is_never_deleted(machine: Machine) -> None:
     machine.venv.mkdir()
     (machine.venv / "letters").touch()
+    (machine.venv / "pyvenv.cfg").touch()
     done = machine.run()
     assert done.returncode != 0
     assert "no virtual environment" in done.stderr
