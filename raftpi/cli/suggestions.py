@@ -17,20 +17,21 @@ _OTHER_COMMANDS = {
     "rm": "delete",
     "ls": "list",
     "scan": "list",
-    "snapshot": "backup or restore",
+    "snapshot": "backup --help, or restore --help",
     "dump": "export",
     "load": "import",
     "kv": "put, get, delete or list",
     "transaction": "txn",
-    "lease": "put --ttl",
-    "elect": "lock",
-    "session": "lock",
+    "lease": "put --help",
+    "elect": "lock --help",
+    "session": "lock --help",
     "endpoint": "status",
     "monitor": "status --watch",
     "members": "member list",
     "nodes": "member list",
     "move-leader": "transfer",
     "leases": "locks",
+    "clock": "doctor",
     "backups": "doctor",
     "service": "one-board --help",
     "job": "one-board --help",
@@ -65,9 +66,9 @@ _ANSWERS = {
     "raftpi elect": "locks",
     "raftpi session": "locks",
     "raftpi snapshot": "doctor",
-    "raftpi service": "status",
-    "raftpi job": "status",
 }
+# The word after these is a key, even if it looks like a question.
+_WITH_A_KEY = ("put", "get", "delete", "list", "export")
 _SHORTEST_ABBREVIATION = 3
 
 
@@ -79,9 +80,11 @@ def meant_command(before: str, words: Sequence[str], known: Collection[str]) -> 
     if word == "help":
         return "--help"
     if before == "raftpi" and word in _OTHER_COMMANDS:
-        if len(words) > 1 and words[1].lower() in _QUESTIONS:
-            return _ANSWERS.get(f"{before} {word}", _OTHER_COMMANDS[word])
-        return _OTHER_COMMANDS[word]
+        other = _OTHER_COMMANDS[word]
+        is_question = len(words) > 1 and words[1].lower() in _QUESTIONS
+        if is_question and other not in _WITH_A_KEY:
+            return _ANSWERS.get(f"{before} {word}", "status")
+        return other
     for question in _QUESTIONS:
         if question in known and question.startswith(word):
             return question
@@ -99,6 +102,8 @@ def meant_command(before: str, words: Sequence[str], known: Collection[str]) -> 
 
 def meant_option(word: str, known: Collection[str]) -> str | None:
     """Return the option to type for this unknown one."""
+    if word == "-w" and "--watch" in known:  # as in kubectl
+        return "--watch"
     other = _OTHER_OPTIONS.get(word.lower())
     if other in known:
         return other

@@ -23,7 +23,7 @@ from raftpi.demo.monitor import UPDATE_S
 from raftpi.demo.services import service_lines
 from raftpi.demo.show_session import ShowSession
 from raftpi.demo.text import (
-    USAGE,
+    SHORT_HELP,
     Action,
     Command,
     Control,
@@ -63,7 +63,7 @@ class Prompt(Input):
             self.text = text
 
     def __init__(self) -> None:
-        super().__init__(id="prompt", placeholder="type a command, such as: SET temperature 72.5")
+        super().__init__(id="prompt")
         # Otherwise the first key would replace a text that is already there, such as "drill ".
         self.select_on_focus = False
         self._history: list[str] = []
@@ -568,6 +568,9 @@ class DemoScreen(ClusterScreen):
     def _show_keys(self) -> None:
         if not self.is_running:  # a change of focus can arrive while the screen closes
             return
+        # Outside the prompt, the first letter of a slowly typed command would act as a key.
+        first = "press Enter, then " if self.focused is None else ""
+        self.query_one(Prompt).placeholder = f"{first}type a command, such as: SET temperature 72.5"
         lines = key_lines(max(20, self._width - 2), in_prompt=self.focused is not None)
         self.query_one("#keys", AutoHeightText).show(Text("\n".join(lines), no_wrap=True))
 
@@ -692,7 +695,7 @@ class DemoScreen(ClusterScreen):
         elif command.action is Action.QUIT:
             self.exit()
         elif command.action is Action.HELP:
-            self._answers.add_answered(line, "\n".join(USAGE.values()))
+            self._answers.add_answered(line, SHORT_HELP)
         else:
             self._run_action(command, line)
 

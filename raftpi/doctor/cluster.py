@@ -16,6 +16,7 @@ CLUSTER_NAME, MORE_NAME = "cluster", "cluster, also"
 IN_USE_NAME = "timing in use"
 MORE_VOTERS = "unless this is intended, add boards to the inventory, and run `make boards`"
 DAEMON_REMEDY = "sudo systemctl start raftpi; the reason is in the journal: journalctl -u raftpi"
+KEY_REMEDY = "run this with sudo, or name a key in RAFTPI_KEY"
 
 
 def judge_cluster(
@@ -26,7 +27,7 @@ def judge_cluster(
     Only the first and most serious result has the name "cluster", by which programs look it up.
     """
     if survey.error and not survey.may_ask_all:
-        return [unknown(CLUSTER_NAME, survey.error, "run this with sudo")]
+        return [unknown(CLUSTER_NAME, survey.error, KEY_REMEDY)]
     if survey.error or not survey.statuses:
         return [problem(CLUSTER_NAME, survey.error or "no node answers", DAEMON_REMEDY)]
     health = assess([*survey.statuses, *survey.offline])
@@ -50,7 +51,7 @@ def _health(
         problems = [one for one in problems if not one.row.needs_all]
         text = f"{name} has {'a' if own.leader else 'no'} leader; "
         text += "the others cannot be asked without a client key"
-        remedy = "run this with sudo, or name a key in RAFTPI_KEY"
+        remedy = KEY_REMEDY
         yield (unknown if own.leader else problem)(CLUSTER_NAME, text, remedy)
     checks = [_reporting_check(one, name, shown) for one in problems]
     for one, check in zip(problems, checks, strict=True):

@@ -175,7 +175,7 @@ def fitting(measured: Measured) -> str:
 def judge_timing(configured: str, in_use: str, measured: Measured) -> CheckResult:
     """Evaluate the profile `in_use` by this node; if that is unknown (""), the configured one."""
     if measured.syncs is None and not measured.round_trip_us:
-        return unknown(TIMING_NAME, "nothing could be measured", "run this with sudo")
+        return unknown(TIMING_NAME, "nothing could be measured", "see `card, syncs` and `reach`")
     current = in_use or configured
     best = fitting(measured)
     basis = _basis(measured)

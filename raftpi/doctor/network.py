@@ -318,7 +318,7 @@ def ask_members(config: Config, config_path: Path, board: HostSystem) -> Cluster
         if may_ask_all or (member.id == config.node.id and has_socket)
     ]
     if not endpoints:
-        return ClusterSurvey(error="no permission to read the client key", may_ask_all=False)
+        return ClusterSurvey(error="no client key can be read", may_ask_all=False)
     try:
         with Client(endpoints, timeout_s=TIMEOUT_S, key=key) as client:
             found = client.survey(silence_s=SILENCE_S)

@@ -113,7 +113,8 @@ def report(results: "list[CheckResult]", width: int = TEXT_COLUMNS) -> list[str]
             lines += _wrapped(text, head, indent, width)
             head = indent
         if result.remedy:
-            lines += _wrapped(result.remedy, f"{indent}-> ", f"{indent}   ", width)
+            # Only the terminal may wrap it, because a line break would divide a copied command.
+            lines.append(f"{indent}-> {result.remedy}")
     counts = {
         kind: sum(result.severity.value == kind for result in results)
         for kind in ("problem", "advice", "unknown")

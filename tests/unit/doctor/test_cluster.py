@@ -95,7 +95,8 @@ def test_without_a_key_silent_members_are_no_problem(judge, own):
     assert "the others cannot be asked without a client key" in result.text
     assert "manual action" in judge(replace(own, needs_person="x"), may_ask_all=False)[0].text
     [result] = judge(error="you have no key", may_ask_all=False)
-    assert (result.severity, result.remedy) == (Severity.UNKNOWN, "run this with sudo")
+    assert result.severity == Severity.UNKNOWN
+    assert result.remedy == "run this with sudo, or name a key in RAFTPI_KEY"
 
 
 def test_few_voters_are_advice_after_the_healthy_result(judge):
