@@ -52,7 +52,7 @@ _OTHER_OPTIONS = {
 _QUESTIONS = (
     *("status", "state", "stat", "stats", "info", "health", "ping", "check", "is-active"),
     *("list", "ls", "ps", "top", "show", "get", "look", "describe", "inspect", "ttl"),
-    *("who", "where", "leader", "running", "services", "jobs", "timetolive"),
+    *("who", "where", "leader", "running", "services", "jobs", "report", "timetolive"),
 )
 # What answers a question that follows these words. For all others it is `raftpi status`.
 _ANSWERS = {

@@ -208,7 +208,7 @@ def test_a_last_option_does_not_take_an_earlier_word_as_its_value(line: str, run
         ("cat k", "get"),
         ("mem", "member"),
         ("restart", None),
-        ("report", None),
+        ("report", "status"),
         ("fsck data --report", None),
     ],
 )
