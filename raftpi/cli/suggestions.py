@@ -69,6 +69,7 @@ _ANSWERS = {
 }
 # The word after these is a key, even if it looks like a question.
 _WITH_A_KEY = ("put", "get", "delete", "list", "export")
+_READING = ("member list", "locks", "doctor", "status --watch")
 _SHORTEST_ABBREVIATION = 3
 
 
@@ -82,7 +83,7 @@ def meant_command(before: str, words: Sequence[str], known: Collection[str]) -> 
     if before == "raftpi" and word in _OTHER_COMMANDS:
         other = _OTHER_COMMANDS[word]
         is_question = len(words) > 1 and words[1].lower() in _QUESTIONS
-        if is_question and other not in _WITH_A_KEY:
+        if is_question and other not in _WITH_A_KEY and other not in _READING:
             return _ANSWERS.get(f"{before} {word}", "status")
         return other
     for question in _QUESTIONS:

@@ -124,7 +124,7 @@ def report(results: "list[CheckResult]", width: int = TEXT_COLUMNS) -> list[str]
 
 
 def _wrapped(text: str, first: str, rest: str, width: int) -> list[str]:
-    # Words are not split, so that commands can be copied.
+    # Words are not split, so that paths can be copied.
     return textwrap.wrap(
         text,
         width=max(width, USUAL_COLUMNS),

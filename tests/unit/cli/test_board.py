@@ -122,7 +122,7 @@ def test_the_report_has_severity_text_and_remedy(run: Run, examined: list[CheckR
 
 
 def test_a_command_in_a_remedy_stays_on_one_line() -> None:
-    command = "/a-very-long-path" * 9
+    command = "sudo mv" + " /a-very-long-path" * 9
     assert any(command in line for line in report([problem("x", "y", command)], width=80))
 
 

@@ -196,6 +196,7 @@ def test_a_last_option_does_not_take_an_earlier_word_as_its_value(line: str, run
         ("stop status", "status"),
         ("elect --listen x", "lock --help"),
         ("status -w", "--watch"),
+        ("members list", "member list"),
         ("lis", "list"),
         ("cluster stat", "status"),
         ("member show", "list"),
