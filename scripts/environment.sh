@@ -152,6 +152,7 @@ fi
 
 # Create it completely new, without packages that were removed from pyproject.toml.
 rm -rf "$venv"
-"$python" -m venv "$venv" || { rm -rf "$venv"; exit 1; }
+mkdir -p "$venv"
 printf '%s\n' "$PWD" >"$venv/place"
+"$python" -m venv "$venv" || { rm -rf "$venv"; exit 1; }
 install_packages
