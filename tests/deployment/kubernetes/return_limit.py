@@ -6,8 +6,8 @@ That time is mostly nine starts of Python, so its limit follows a start on the s
 SHORTEST_S = 5.0
 # Half of the time of the DNS cache, so that a wait for it fails on any machine.
 LONGEST_S = 15.0
-# Nine starts, and room for what Kubernetes does meanwhile.
-START_COUNT = 12
+# As if they ran in turn. On two cores, that leaves room for what Kubernetes does meanwhile.
+START_COUNT = 9
 # It prints the median time of three starts, in seconds.
 MEASURE_START = """
 import subprocess, sys, timeit
