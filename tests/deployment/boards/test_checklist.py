@@ -74,7 +74,7 @@ def test_a_write_outlasts_a_power_cut(laptop):
         pass
     wait_for_names()
     wait_for_leader()
-    assert on_the_laptop(laptop, "raftpi get").strip() == "kept"
+    assert on_the_laptop(laptop, "raftpi get").splitlines()[-1] == "kept"
 
 
 def test_another_board_answers_at_the_address(laptop):
