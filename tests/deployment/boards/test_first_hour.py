@@ -108,6 +108,8 @@ def test_all_problems_are_reported_at_once(laptop: Laptop) -> None:
 @pytest.mark.soak
 def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> None:
     laptop.run("chmod -R 777 .")
+    # An overlay may give a file of the image two inode numbers. Then lslocks cannot name it.
+    Board(12).run("rm", "-f", "/var/lib/dpkg/lock-frontend")
     hold = Board(12).container_command("python3", "-c", HOLD_APT_LOCK)
     with subprocess.Popen(hold, stdin=subprocess.PIPE) as apt, laptop.start(MAKE_BOARDS) as first:
         first.wait_for(r"Waiting for apt .* on pi12\.local\.")
