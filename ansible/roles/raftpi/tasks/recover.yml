@@ -78,7 +78,9 @@
 
 - name: Warn of the new cluster of an interrupted run
   ansible.builtin.include_tasks: warn_of_prepared_cluster.yml
-  when: raftpi_recovery_state.state == "lost" and _raftpi_probe.rc | default(0) == 12
+  when:
+    - raftpi_recovery_state.state == "lost"
+    - _raftpi_probe.rc | default(0) == 12 # no data can be read
 
 - name: Print that the cluster works
   ansible.builtin.debug:
