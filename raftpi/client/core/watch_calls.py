@@ -223,10 +223,13 @@ def read_locks(
     until_us = caller.now_us() + timeout_us
     state = WatchState(locks=True, prefix=prefix, exact=exact, after=0)
     state.after = yield from current_revision(caller, timeout_us)
-    event = yield from next_event(caller, state, max(0, until_us - caller.now_us()))
-    if event is None or event.is_stale:
-        raise Timeout("no node could answer in time (a read, so nothing changed)")
-    return list(event.locks)
+    while True:
+        event = yield from next_event(caller, state, max(0, until_us - caller.now_us()))
+        if event is None:
+            raise Timeout("no node could answer in time (a read, so nothing changed)")
+        # Earlier events only say that the nodes have stopped answering, or answer again.
+        if event.is_reset:
+            return list(event.locks)
 
 
 def _do_nothing() -> None:

@@ -19,6 +19,7 @@ from raftpi.transport.client_protocol import (
     RenewRequest,
     Reply,
     Request,
+    WatchRequest,
 )
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import SILENCE, FakeCluster, FakeNode
@@ -359,6 +360,37 @@ def test_no_call_takes_longer_than_its_timeout(
         ):
             with within_virtual(2.0), pytest.raises((Timeout, Unavailable)):
                 call()
+
+
+def stall_watches(cluster, duration_s):
+    """Let the nodes answer the first request of a read of locks, and the rest only later."""
+    end_us = clock.now_us() + duration_s * 1_000_000
+
+    def script(node, request):
+        if isinstance(request, WatchRequest) and clock.now_us() < end_us:
+            return SILENCE
+        return None
+
+    for node in cluster.nodes.values():
+        node.script = script
+
+
+@within_virtual(TIMEOUT_S)
+def test_a_read_of_locks_waits_for_nodes_that_stall(cluster, client):
+    with client.lock("heater", 60) as lock:
+        stall_watches(cluster, 2)
+        assert [state.token for state in client.locks()] == [lock.token]
+        stall_watches(cluster, 2)
+        assert client.election("heater", 60).leader().token == lock.token
+
+
+@within_virtual(TIMEOUT_S)
+def test_a_read_of_locks_fails_only_when_its_time_is_over(cluster, make_client):
+    stall_watches(cluster, 60)
+    start_us = clock.now_us()
+    with make_client(cluster.endpoints, timeout_s=2) as client, pytest.raises(Timeout):
+        client.locks()
+    assert clock.now_us() - start_us >= 2_000_000
 
 
 # --- leases ----------------------------------------------------------------------------------
