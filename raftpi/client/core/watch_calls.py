@@ -217,15 +217,18 @@ def next_event(
 
 
 def read_locks(
-    caller: Caller, prefix: bytes, timeout_us: int, *, exact: bool = False
+    caller: Caller, prefix: bytes, timeout_us: int, *, exact: bool = False, fail_fast: bool = False
 ) -> Steps[list[LockState]]:
-    """Return all locks as they are now, sorted by name. Raises Timeout."""
+    """Return all locks as they are now, sorted by name. Raises Timeout.
+
+    With `fail_fast`, it gives up if no node serves it for `STALE_AFTER_US`.
+    """
     until_us = caller.now_us() + timeout_us
     state = WatchState(locks=True, prefix=prefix, exact=exact, after=0)
     state.after = yield from current_revision(caller, timeout_us)
     while True:
         event = yield from next_event(caller, state, max(0, until_us - caller.now_us()))
-        if event is None:
+        if event is None or (fail_fast and event.is_stale):
             raise Timeout("no node could answer in time (a read, so nothing changed)")
         # Earlier events only say that the nodes have stopped answering, or answer again.
         if event.is_reset:

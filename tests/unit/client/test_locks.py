@@ -393,6 +393,14 @@ def test_a_read_of_locks_fails_only_when_its_time_is_over(cluster, make_client):
     assert clock.now_us() - start_us >= 2_000_000
 
 
+def test_a_single_try_for_a_lock_does_not_wait_for_stalled_watches(cluster, make_client):
+    stall_watches(cluster, 600)
+    with make_client(cluster.endpoints, timeout_s=40) as client, within_virtual(5):
+        lock = client.lock("heater", 60, wait_s=0)
+        lock.acquire()
+        assert lock.is_held
+
+
 # --- leases ----------------------------------------------------------------------------------
 
 
