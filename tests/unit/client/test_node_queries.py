@@ -9,6 +9,7 @@ from raftpi.client import Client, Offline
 from raftpi.client.find_cluster import from_endpoints
 from raftpi.errors import Refused, Unavailable, UsageError
 from raftpi.status import NodeStatus
+from raftpi.system import clock
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
     CommandRequest,
@@ -26,6 +27,7 @@ from raftpi.transport.client_protocol import (
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import HANG_UP, SILENCE, FakeCluster, FakeNode
 from tests.support.ports import closed_endpoint
+from tests.support.waiting import TIMEOUT_S
 from tests.unit.client.async_adapter import MakeClient
 
 
@@ -64,6 +66,22 @@ def test_a_transfer_goes_to_the_leader(cluster: FakeCluster, client: Client) -> 
     assert [transfer.target for transfer in transfers] == [2, 0]
     with pytest.raises(UsageError, match="pi9"):
         client.transfer("pi9")
+
+
+def test_a_late_reply_to_an_earlier_call_does_not_end_the_wait_for_members(cluster, make_client):
+    def answer_the_request_before(node, request):
+        earlier = node.requests[0].request_id
+        return SuccessReply(request_id=earlier, body=b"", index=0, acks=0, voter_count=0)
+
+    node = cluster.nodes[1]
+    with make_client(node.endpoint, timeout_s=0.5) as client, within_virtual(TIMEOUT_S):
+        node.script = lambda node, request: SILENCE
+        assert client.status() == []
+        node.script = answer_the_request_before
+        start_us = clock.now_us()
+        with pytest.raises(Unavailable):
+            client.members()
+        assert clock.now_us() - start_us >= 500_000
 
 
 def test_members_come_with_their_endpoints(cluster: FakeCluster, client: Client) -> None:
