@@ -13,6 +13,7 @@ from installer.request import Request
 from installer.state import State
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
+from raftpi.system.paths import quoted
 from raftpi.web.tokens import read_tokens
 
 # Returns the states again, after a change of the inventory.
@@ -34,7 +35,7 @@ def fetch_tokens(states: Sequence[State]) -> bool:
             raise UsageError(
                 f"{path} is missing, and the boards have no tokens. Correct raftpi_web_tokens in "
                 f"the inventory, or create it:\n    {next_steps.COMMAND} web-token laptop --admin "
-                f"--file {os.path.relpath(path)}"
+                f"--file {quoted(os.path.relpath(path))}"
             )
         replace_file(path, text.encode(), mode=0o600)
         names = ", ".join(token.name for token in read_tokens(path)) or "none"

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.formats.endpoint import connect_endpoint
 from raftpi.frozen import frozen_dataclass
-from raftpi.system.paths import expand_home
+from raftpi.system.paths import expand_home, quoted
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -204,7 +204,7 @@ def read_cluster_file(directory: "Path", parse: Callable[[Any], T]) -> T:
     except FileNotFoundError as error:
         raise NoCluster(
             f"there is no cluster in {directory} (no {CLUSTER_FILE_NAME}); "
-            f"make one with: raftpi cluster start --dir {directory}"
+            f"make one with: raftpi cluster start --dir {quoted(directory)}"
         ) from error
     except OSError as error:
         raise NoCluster(f"cannot read {path}: {error.strerror}") from error

@@ -13,6 +13,7 @@ from raftpi.formats.toml_file import TOML_ENCODING
 from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.rights import Rights, rights_from
 from raftpi.system.file_changes import FileChanges, is_deleted
+from raftpi.system.paths import quoted
 
 # 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
 ADMIN, READ, LIMITED = "admin", "read", "limited"
@@ -77,7 +78,7 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
             if os.fstat(file.fileno()).st_mode & 0o022:
                 raise KeyProblem(
                     f"{path}: other users can write to this file, and so give themselves access: "
-                    f"chmod 640 {path}"
+                    f"chmod 640 {quoted(path)}"
                 )
             text = file.read().decode(TOML_ENCODING)
     except FileNotFoundError as error:

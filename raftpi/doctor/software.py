@@ -14,7 +14,7 @@ from raftpi.config.file import Config, load_config, source_of
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
 from raftpi.errors import ConfigurationError, KeyProblem
 from raftpi.formats.endpoint import normal_endpoint, parse_endpoint
-from raftpi.system.paths import expand_home
+from raftpi.system.paths import expand_home, quoted
 from raftpi.transport.keys import (
     ClientKey,
     Trust,
@@ -111,7 +111,7 @@ def check_configuration(path: Path) -> tuple[CheckResult, Config | None]:
     try:
         config = load_config(path)
     except ConfigurationError as error:
-        remedy = f"fix it, then run: raftpi node --config {path} --check"
+        remedy = f"fix it, then run: raftpi node --config {quoted(path)} --check"
         return problem(CONFIGURATION_NAME, str(error), remedy), None
     source = source_of(path)
     text = f"{source} is valid: this is {config.me.name}, one of {len(config.members)} members"
@@ -195,10 +195,11 @@ def judge_trust(config: Config, trust: Trust) -> CheckResult:
 
 def key_remedy(path: Path, options: str) -> str:
     """Return how to get a new key for a file that is missing or unusable."""
-    new = f"`sudo raftpi keys new {path} {options}`"
+    new = f"`sudo raftpi keys new {quoted(path)} {options}`"
     trust = "then add its public key to trusted.toml on every board"
     if os.path.lexists(path):  # `keys new` replaces no file
-        return f"correct that, or for a new key run `sudo mv {path} {path}.bad` and {new}, {trust}"
+        move = f"`sudo mv {quoted(path)} {quoted(path)}.bad`"
+        return f"correct that, or for a new key run {move} and {new}, {trust}"
     return f"run {new}, {trust}"
 
 
@@ -218,13 +219,12 @@ def _check_own(config: Config, directory: Path, trust: Trust, board: HostSystem)
         return problem(KEYS_NAME, f"{directory}: {error.strerror}", new)
     if found.st_mode & (stat.S_IRWXG | stat.S_IRWXO):
         text = f"other users can open {directory} (mode {stat.S_IMODE(found.st_mode):04o})"
-        return advice(KEYS_NAME, text, f"sudo chmod 700 {directory}")
+        return advice(KEYS_NAME, text, f"sudo chmod 700 {quoted(directory)}")
     daemon = _owner(config.node.data)
     if daemon not in (None, owner) and not _is_readable_by_group_of(config.node.data, path):
         text = f"{path} has another owner than {config.node.data}: the daemon cannot read it"
-        return problem(
-            KEYS_NAME, text, f"sudo chown --reference={config.node.data} {directory} {path}"
-        )
+        chown = f"sudo chown --reference={quoted(config.node.data)}"
+        return problem(KEYS_NAME, text, f"{chown} {quoted(directory)} {quoted(path)}")
     return judge_own(config, path, pair.public, trust)
 
 
@@ -262,8 +262,8 @@ def _check_client(path: Path, config: Config, trust: Trust, board: HostSystem) -
         return problem(CLIENT_NAME, text, "add this public key to trusted.toml on every board")
     if not _is_readable_by_group_of(config.node.data, path):
         text = f"the group raftpi cannot read {path}"
-        remedy = f"sudo chgrp --reference={config.node.data} {path}; sudo chmod 640 {path}"
-        return advice(CLIENT_NAME, text, remedy)
+        chgrp = f"sudo chgrp --reference={quoted(config.node.data)} {quoted(path)}"
+        return advice(CLIENT_NAME, text, f"{chgrp}; sudo chmod 640 {quoted(path)}")
     return ok(CLIENT_NAME, f"{path}: {fingerprint(key.pair.public)}…, {user.replace(':', ' ')}")
 
 

@@ -10,6 +10,7 @@ from raftpi.doctor.hardware import ASK_SYSTEMD, groups_of
 from raftpi.doctor.software import key_remedy
 from raftpi.errors import KeyProblem
 from raftpi.strip.process import KEY_NAME
+from raftpi.system.paths import quoted
 from raftpi.transport.keys import fingerprint, load_client_key, read_trust
 from raftpi.transport.rights_file import read_rights, rights_path
 
@@ -95,7 +96,7 @@ def check_key(path: Path, trusted: Path, board: HostSystem) -> CheckResult:
     gid, _ = groups_of(board.read("etc/group") or "").get(UNIT, (-1, ()))
     is_owner = f"\n{UNIT}:x:{found.st_uid}:" in f"\n{board.read('etc/passwd')}"
     if not is_owner and not (found.st_gid == gid and found.st_mode & stat.S_IRGRP):
-        remedy = f"sudo chown root:{UNIT} {path}; sudo chmod 640 {path}"
+        remedy = f"sudo chown root:{UNIT} {quoted(path)}; sudo chmod 640 {quoted(path)}"
         return problem(KEY_CHECK_NAME, f"the user {UNIT} cannot read {path}", remedy)
     text = f"{path}: {fingerprint(public)}…"
     if public in known or trust.user_of(public):

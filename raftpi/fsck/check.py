@@ -18,6 +18,7 @@ from raftpi.storage.disk import SECTOR_BYTES, Disk
 from raftpi.storage.recovery import DirectoryContents, read_contents, read_owner
 from raftpi.storage.snapshots import KEPT_COUNT, SnapshotReader
 from raftpi.storage.wal_format import RecordHeader, RecordKind, payload_fits
+from raftpi.system.paths import quoted
 
 # Payloads of these kinds can be restored from another node's log.
 RESTORABLE_KINDS = (RecordKind.ENTRY, RecordKind.CONFIGURATION)
@@ -35,11 +36,11 @@ class RepairAction(Enum):
     def command(self, directory: str) -> str:
         """Return the command to run next for this directory."""
         if self is RepairAction.ALONE:
-            return f"raftpi fsck --repair {directory}"
+            return f"raftpi fsck --repair {quoted(directory)}"
         if self is RepairAction.PEER:
-            return f"raftpi fsck --repair --from PEER {directory}"
+            return f"raftpi fsck --repair --from PEER {quoted(directory)}"
         if self is RepairAction.AFTER_LOG:
-            return f"raftpi fsck {directory}"
+            return f"raftpi fsck {quoted(directory)}"
         if self is RepairAction.REJOIN:
             return "raftpi rejoin"
         return "install the newer version of raftpi again"

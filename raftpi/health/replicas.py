@@ -8,6 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from raftpi.frozen import frozen_dataclass
+from raftpi.system.paths import quoted
 
 
 class Replica(NamedTuple):
@@ -76,7 +77,8 @@ def difference_remedy(names: Sequence[str], has_majority: bool, local_directory:
     if local_directory:
         commands = [f"cluster stop {name}" for name in names]
         commands += [f"rejoin {name} --force --start" for name in names]
-        return "run " + ", then ".join(f"`raftpi {c} --dir {local_directory}`" for c in commands)
+        option = f"--dir {quoted(local_directory)}"
+        return "run " + ", then ".join(f"`raftpi {c} {option}`" for c in commands)
     return (
         f"while all other boards run, run `sudo systemctl stop raftpi` on {' and '.join(names)}, "
         "then `sudo raftpi rejoin --force --start` there"

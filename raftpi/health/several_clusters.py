@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from raftpi.command import RECOVERED_INDEX_STEP
+from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
     from raftpi.status import NodeStatus
@@ -97,7 +98,8 @@ def split_remedy(clusters: list[list[NodeInCluster]], local_directory: str = "")
     if local_directory:
         commands = [f"cluster stop {node.id}" for node in others]
         commands += [f"rejoin {node.id} --force --start" for node in others]
-        steps = "run " + ", then ".join(f"`raftpi {c} --dir {local_directory}`" for c in commands)
+        option = f"--dir {quoted(local_directory)}"
+        steps = "run " + ", then ".join(f"`raftpi {c} {option}`" for c in commands)
     counts = [max(node.recovery_count for node in cluster) for cluster in clusters]
     newest = ""
     if counts[0] > counts[1]:

@@ -33,6 +33,7 @@ from raftpi.local_cluster.processes import (
     last_lines,
     size_bytes,
 )
+from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
     from raftpi.status import NodeStatus
@@ -315,7 +316,7 @@ class LocalCluster:
             return leader
         raise Unavailable(
             f"no leader after {timeout_s:g} s ({len(self.running())} of {len(self.nodes)} "
-            f"daemons run); see: raftpi cluster logs --dir {self.directory}"
+            f"daemons run); see: raftpi cluster logs --dir {quoted(self.directory)}"
         )
 
     def died(self, node_ids: Sequence[int] | None = None) -> tuple[DaemonDied, ...]:

@@ -20,6 +20,7 @@ from raftpi.formats.endpoint import parse_endpoint
 from raftpi.local_cluster import processes
 from raftpi.local_cluster.processes import LARGEST_NODE_COUNT, ClusterMismatch
 from raftpi.system.durable_file import replace_file
+from raftpi.system.paths import quoted
 
 TIMINGS = ("wired", "wifi", "slow")
 CONFIG_NAME = "raftpi.toml"
@@ -143,7 +144,8 @@ def check_matches(
     timing: str | None,
 ) -> None:
     """Raise ClusterMismatch if the existing cluster is not the requested one."""
-    clean = f"choose another --dir, or delete its data: `raftpi cluster clean --dir {directory}`"
+    command = f"raftpi cluster clean --dir {quoted(directory)}"
+    clean = f"choose another --dir, or delete its data: `{command}`"
     if node_count is not None and node_count != len(record.nodes):
         raise ClusterMismatch(
             f"the cluster in {directory} has {len(record.nodes)} nodes, not {node_count}; {clean}"

@@ -18,6 +18,7 @@ from raftpi.health.several_clusters import clusters_in
 from raftpi.raft.membership import ANOTHER_CHANGE, HANDED_OVER, LISTED_TWICE, NOT_COMMITTED
 from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
+from raftpi.system.paths import quoted
 
 # In a leader's refusal if it may accept the same change a moment later. 0.1.0 with feature level 1
 # says `LISTED_TWICE` until the node with its new directory has introduced itself.
@@ -98,8 +99,8 @@ def check_set_aside(
         raise Unavailable(
             f"the other nodes cannot add {target.name}: {reason}. Nothing was changed. Start "
             "the silent nodes first, or repair this directory with "
-            f"`raftpi fsck --repair --from PEER {target.data}`. --force replaces it anyway; "
-            "data that only this node has is then lost"
+            f"`raftpi fsck --repair --from PEER {quoted(target.data)}`. --force replaces it "
+            "anyway; data that only this node has is then lost"
         )
 
 

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from raftpi.system.paths import quoted
+
 UNIT = "raftpi"
 
 
@@ -35,25 +37,25 @@ class Target:
     def start_command(self) -> str:
         """The command that starts the daemon."""
         if self.local_directory:
-            return f"raftpi cluster start {self.node_id} --dir {self.local_directory}"
+            return f"raftpi cluster start {self.node_id} --dir {quoted(self.local_directory)}"
         return f"sudo systemctl start {UNIT}"
 
     @property
     def stop_command(self) -> str:
         """The command that stops the daemon."""
         if self.local_directory:
-            return f"raftpi cluster stop {self.node_id} --dir {self.local_directory}"
+            return f"raftpi cluster stop {self.node_id} --dir {quoted(self.local_directory)}"
         return f"sudo systemctl stop {UNIT}"
 
     @property
     def log_command(self) -> str:
         """The command that shows why the daemon does not start."""
         if self.local_directory:
-            return f"raftpi cluster logs {self.node_id} --dir {self.local_directory}"
+            return f"raftpi cluster logs {self.node_id} --dir {quoted(self.local_directory)}"
         return f"journalctl -u {UNIT} -n 20"
 
     def join_command(self, node_id: int) -> str:
         """Return the command with which another node joins a new cluster of this one."""
         if self.local_directory:
-            return f"raftpi rejoin {node_id} --dir {self.local_directory} --force --start"
+            return f"raftpi rejoin {node_id} --dir {quoted(self.local_directory)} --force --start"
         return f"{self.program} rejoin --force" + ("" if self.is_in_pod else " --start")

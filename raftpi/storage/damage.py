@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from raftpi.errors import DamagedData, NewerVersion, RaftpiError
+from raftpi.system.paths import quoted
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,8 +76,8 @@ def startup_error(directory: str, path: str, damage: Damage) -> RaftpiError:
     remedy = "restore the file, or run" if damage.kind is DamageKind.MISSING else "run"
     return DamageRefused(
         f"{path} at offset {damage.offset}: {damage.text}. The node does not start, because data "
-        f"that it has confirmed to other nodes may be lost: {remedy} `raftpi fsck {directory}` to "
-        "see all damage and how to repair it",
+        f"that it has confirmed to other nodes may be lost: {remedy} "
+        f"`raftpi fsck {quoted(directory)}` to see all damage and how to repair it",
         path,
         damage,
     )

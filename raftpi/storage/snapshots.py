@@ -27,6 +27,7 @@ from raftpi.storage.directory import (
 )
 from raftpi.storage.disk import Disk, File
 from raftpi.storage.disk_space import SLICE_BYTES, SnapshotReserve
+from raftpi.system.paths import quoted
 
 BLOCK_BYTES = 64 * 1024
 CHECKSUM = Struct("<I")
@@ -337,7 +338,7 @@ class SnapshotReader:
         except DamageFound as found:
             raise DamagedData(
                 f"{self.path} at offset {found.damage.offset}: {found.damage.text}. It cannot be "
-                f"sent to other nodes: run `raftpi fsck {self._directory.path}`"
+                f"sent to other nodes: run `raftpi fsck {quoted(self._directory.path)}`"
             ) from None
         return payload[offset_bytes - first * BLOCK_BYTES : end - first * BLOCK_BYTES]
 
@@ -493,7 +494,7 @@ class SnapshotDirectory:
         except DamageFound as found:
             raise DamagedData(
                 f"{path} at offset {found.damage.offset}: {found.damage.text}; "
-                f"run `raftpi fsck {self._directory.path}`"
+                f"run `raftpi fsck {quoted(self._directory.path)}`"
             ) from None
 
     def check(self, meta: SnapshotMeta) -> None:

@@ -28,7 +28,7 @@ from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.frozen import frozen_dataclass
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
 from raftpi.system.file_changes import FileChanges
-from raftpi.system.paths import expand_home
+from raftpi.system.paths import expand_home, quoted
 from raftpi.system.portable import sync_file
 from raftpi.transport.address_hints import BOARD_HINTS, HINTS_NAME, AddressHints
 
@@ -110,7 +110,8 @@ def write_key(
         raise KeyExists(f"{path} already exists; a key is never overwritten") from error
     except FileNotFoundError as error:
         raise KeyProblem(
-            f"{path}: there is no directory {path.parent}; create it: mkdir -m 700 {path.parent}"
+            f"{path}: there is no directory {path.parent}; create it: "
+            f"mkdir -m 700 {quoted(path.parent)}"
         ) from error
     except PermissionError as error:
         raise KeyProblem(
@@ -164,7 +165,8 @@ def read_key(path: Path, *, group_may_read: bool = False) -> KeyPair:
     except FileNotFoundError as error:
         if path.is_symlink():
             raise KeyProblem(f"{path} is a link to a missing file; delete it") from error
-        raise KeyProblem(f"{path}: no such key; create one with: raftpi keys new {path}") from error
+        remedy = f"raftpi keys new {quoted(path)}"
+        raise KeyProblem(f"{path}: no such key; create one with: {remedy}") from error
     except PermissionError as error:
         raise KeyProblem(
             f"{path}: the user {_user_name(os.geteuid())} has no permission to read this key; run "
@@ -185,7 +187,7 @@ def _check_mode(path: Path, found: os.stat_result, *, group_may_read: bool) -> N
     who = "everybody" if too_much & 0o007 else "its group"
     action = "write" if too_much & 0o022 else "read"
     best = "640" if group_may_read else "600"
-    remedy = f"chmod {best} {path}"
+    remedy = f"chmod {best} {quoted(path)}"
     if "KUBERNETES_SERVICE_HOST" in os.environ:
         remedy += ", or for a Secret set `defaultMode: 0440` in its volume and `fsGroup` in the pod"
     raise KeyProblem(
@@ -351,7 +353,7 @@ def read_public_file(path: Path, what: str) -> str:
     if mode & stat.S_IWOTH:
         raise KeyProblem(
             f"{path}: everybody can write to this file, and so give themselves access: chmod 644 "
-            f"{path}"
+            f"{quoted(path)}"
         )
     if len(data) > TRUST_FILE_BYTES:
         raise KeyProblem(f"{path}: not a {what} (larger than 1 MiB)")

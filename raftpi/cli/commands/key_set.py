@@ -19,6 +19,7 @@ from pathlib import Path
 from raftpi.config.file import MemberAddress, load_members
 from raftpi.errors import ConfigurationError, KeyProblem, UsageError
 from raftpi.system.durable_file import sync_directory_if_possible
+from raftpi.system.paths import quoted
 from raftpi.transport.keys import (
     TRUST_NAME,
     Trust,
@@ -233,4 +234,4 @@ def _make_directory(path: Path) -> None:
     if not stat.S_ISDIR(found.st_mode):
         raise KeyProblem(f"{path} is a link; keys need a real directory")
     if found.st_mode & stat.S_IWOTH:
-        raise KeyProblem(f"everybody can write to {path}: chmod 700 {path}")
+        raise KeyProblem(f"everybody can write to {path}: chmod 700 {quoted(path)}")

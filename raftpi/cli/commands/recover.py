@@ -37,6 +37,7 @@ from raftpi.recovery.second_cluster import check_no_new_cluster
 from raftpi.status import NodeStatus
 from raftpi.storage.directory import PREPARED, DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk, lock_holder
+from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -174,7 +175,7 @@ def _check_finished(
             target = find_target(arguments, found.identity.node_id)
         command = f"{target.program if target else 'sudo raftpi'} recover --new-cluster"
         if target is not None and target.local_directory:
-            place = f"{target.node_id} --dir {target.local_directory}"
+            place = f"{target.node_id} --dir {quoted(target.local_directory)}"
             command = f"raftpi recover {place} --new-cluster"
         raise DamagedData(
             f"{found.identity.name} was becoming a new cluster when `raftpi recover` or `raftpi "
@@ -227,7 +228,7 @@ def _table(survey: Survey) -> list[str]:
         if held.damage:
             lines += [
                 f"{held.path} is damaged, so later entries may be missing: {held.damage}",
-                f"  repair it first if possible: raftpi fsck {held.path}",
+                f"  repair it first if possible: raftpi fsck {quoted(held.path)}",
             ]
     return lines
 

@@ -1,6 +1,7 @@
 """`raftpi cluster …` with stand-ins for the daemons: output and exit codes."""
 
 import json
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Self
@@ -45,6 +46,12 @@ def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
 def run(run: Run) -> Run:
     """Run `raftpi cluster …`."""
     return lambda *words: run("cluster", *words)
+
+
+def test_the_advice_names_a_directory_with_a_blank_as_one_word(run, tmp_path):
+    directory = str(tmp_path / "My Projects")
+    advice = run("stop", "--dir", directory)[2].partition("make one with: ")[2]
+    assert shlex.split(advice) == ["raftpi", "cluster", "start", "--dir", directory]
 
 
 def test_all_actions_in_turn(directory: Path, run: Run) -> None:

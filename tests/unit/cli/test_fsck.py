@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import tempfile
 from pathlib import Path
 
@@ -102,6 +103,15 @@ def test_damage_is_reported_with_the_next_command(run: Run, board: Path) -> None
         "payload",
         "repair-from-peer",
     )
+
+
+def test_the_next_command_can_be_typed_for_any_directory(run, tmp_path):
+    board = make_board(tmp_path / "Anna's card", PI1)
+    flip(segment(board), 1)
+    line = next(line for line in run("fsck", str(board))[1].splitlines() if "next:" in line)
+    words = shlex.split(line)
+    assert words == ["next:", "raftpi", "fsck", "--repair", str(board)]
+    assert run(*words[2:])[0] == 0
 
 
 def test_another_directory_ends_with_11(run: Run, tmp_path: Path) -> None:

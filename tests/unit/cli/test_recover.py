@@ -85,7 +85,7 @@ def test_the_new_cluster_begins_with_the_best_directory(
     board(other, 2, 5).close()
     code, out, _ = run(*words, str(other))
     assert f"The most complete data is in {other}." in out
-    assert f"recover {other} --new-cluster" in out
+    assert f"recover '{other}' --new-cluster" in out
     code, out, err = run(*words, str(other), *MAKE)
     assert code == 0, err
     assert f"5 keys were taken from {other}" in out

@@ -1,6 +1,7 @@
 """The checks of Python packages, raftpi.toml and keys."""
 
 import os
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -163,6 +164,19 @@ def test_the_remedy_for_a_damaged_key_first_moves_it_away(installed):
     key.write_text("")
     steps = f"`sudo mv {key} {key}.bad` and `sudo raftpi keys new {key} --owner raftpi:raftpi`"
     assert steps in only_bad(installed.findings()).remedy
+
+
+def test_remedies_name_a_path_with_a_blank_as_one_word(tmp_path):
+    (tmp_path / "Anna's board").mkdir()
+    installed = Installed(tmp_path / "Anna's board")
+    key = installed.node_key
+    key.parent.chmod(0o755)
+    chmod = only_bad(installed.findings()).remedy
+    assert shlex.split(chmod) == ["sudo", "chmod", "700", str(key.parent)]
+    key.write_text("")
+    move, new = only_bad(installed.findings()).remedy.split("`")[1::2]
+    assert shlex.split(move) == ["sudo", "mv", str(key), f"{key}.bad"]
+    assert shlex.split(new)[:5] == ["sudo", "raftpi", "keys", "new", str(key)]
 
 
 def test_a_key_or_directory_that_others_can_read_is_reported(installed: Installed) -> None:
