@@ -221,7 +221,7 @@ def read_locks(
 ) -> Steps[list[LockState]]:
     """Return all locks as they are now, sorted by name. Raises Timeout.
 
-    With `fail_fast`, it gives up if no node serves it for `STALE_AFTER_US`.
+    With `fail_fast`, it gives up at the first stale event.
     """
     until_us = caller.now_us() + timeout_us
     state = WatchState(locks=True, prefix=prefix, exact=exact, after=0)

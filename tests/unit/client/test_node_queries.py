@@ -14,6 +14,8 @@ from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
     CommandRequest,
     CrashRequest,
+    DiscoverReply,
+    DiscoverRequest,
     EntriesRequest,
     FaultRequest,
     HeldLog,
@@ -82,6 +84,58 @@ def test_a_late_reply_to_an_earlier_call_does_not_end_the_wait_for_members(clust
         with pytest.raises(Unavailable):
             client.members()
         assert clock.now_us() - start_us >= 500_000
+
+
+def test_members_are_not_taken_from_a_late_reply(cluster, make_client):
+    def answer_the_first_request(node, request):
+        return members_reply(node, node.requests[0], leader=1, members=(1, 2, 3))
+
+    node = cluster.nodes[1]
+    with make_client(node.endpoint, timeout_s=0.5) as client, within_virtual(TIMEOUT_S):
+        node.script = lambda node, request: SILENCE
+        assert client.status() == []
+        node.script = answer_the_first_request
+        for other in (2, 3):
+            cluster.nodes[other].script = lambda node, request: SILENCE
+        with pytest.raises(Unavailable):
+            client.members()
+
+
+def members_reply(node, request, *, leader, members):
+    nodes = node.cluster.nodes
+    return DiscoverReply(
+        request_id=request.request_id,
+        node_id=node.node_id,
+        leader=leader,
+        commit_index=node.cluster.index,
+        members=tuple((one, f"pi{one}", nodes[one].endpoint, "") for one in members),
+        alive_count=len(members),
+        voter_count=len(members),
+        condition="running",
+    )
+
+
+def naming(*members, leader):
+    def script(node, request):
+        if isinstance(request, DiscoverRequest):
+            return members_reply(node, request, leader=leader, members=members)
+        return None
+
+    return script
+
+
+def test_a_survey_leaves_out_a_member_that_no_node_names_any_more(cluster, client):
+    assert [one.name for one in client.survey()] == ["pi1", "pi2", "pi3"]
+    cluster.nodes[1].script = cluster.nodes[2].script = naming(1, 2, leader=1)
+    cluster.nodes[3].script = lambda node, request: SILENCE
+    assert [one.name for one in client.survey()] == ["pi1", "pi2"]
+
+
+def test_a_node_with_an_old_file_hides_no_member(cluster, client):
+    cluster.nodes[2].script = naming(1, 2, leader=1)
+    assert [one.name for one in client.survey()] == ["pi1", "pi2", "pi3"]
+    cluster.nodes[1].script = cluster.nodes[3].script = lambda node, request: SILENCE
+    assert [one.name for one in client.members()] == ["pi1", "pi2", "pi3"]
 
 
 def test_members_come_with_their_endpoints(cluster: FakeCluster, client: Client) -> None:
