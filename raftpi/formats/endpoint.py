@@ -87,7 +87,8 @@ def connect_endpoint(text: str) -> str:
     reads well after a colon.
     """
     scheme, host, port = _split(_with_scheme(text.strip()))
-    if not host or "\0" in host or any(character.isspace() for character in host):
+    checked = host.replace(" ", "") if scheme == "ipc" else host  # a path may have blanks
+    if not checked or "\0" in checked or any(character.isspace() for character in checked):
         raise ValueError(f"{text!r} has no valid {'path' if scheme == 'ipc' else 'host'}")
     if scheme == "ipc":
         return f"ipc://{host}"

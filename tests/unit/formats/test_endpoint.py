@@ -131,11 +131,17 @@ def test_client_and_command_line_accept_what_zeromq_can_connect_to(
     assert from_endpoints(text, "--endpoints").endpoints == (endpoint,)
 
 
+def test_the_path_of_a_socket_may_have_a_blank():
+    endpoint = "ipc:///My Projects/client.sock"
+    assert connect_endpoint(endpoint) == endpoint
+    assert parse_endpoints([endpoint]) == (endpoint,)
+
+
 @pytest.mark.parametrize(
     "text",
     [
         *("pi1", "tcp://", "ipc://", "http://a:1", "TCP://a:1", ":1", "a:", "a:x", "a:0", "a:+1"),
-        *("a:65536", "a:" + "9" * 5000, "a:٧", "::1:7201", "a b:1", "a/b:1", "a\0:1", "ipc:///a b"),
+        *("a:65536", "a:" + "9" * 5000, "a:٧", "::1:7201", "a b:1", "a/b:1", "a\0:1", "ipc:///\nb"),
     ],
 )
 def test_an_invalid_endpoint_is_a_usage_error_everywhere(text: str) -> None:
