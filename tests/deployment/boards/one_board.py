@@ -12,7 +12,8 @@ from tests.support.waiting import WaitTimeout, wait_until
 
 PAGE = "docs/SERVICES.md"
 (EXAMPLE,) = blocks(PAGE, "yaml", "raftpi_own_tasks")
-ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "03:00"}\n'
+# Tests trigger the job and count its attempts. Shortly before a due time, it would get one more.
+ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "2199-01-01 03:00"}\n'
 (BROKER_TASKS,) = blocks(PAGE, "yaml", "Install the broker")
 HOLDER = "raftpi-holder@mosquitto"
 # The heater ignores SIGTERM, and its unit would wait for ever and spare its children.
