@@ -87,7 +87,9 @@ def connect_endpoint(text: str) -> str:
     reads well after a colon.
     """
     scheme, host, port = _split(_with_scheme(text.strip()))
-    checked = host.replace(" ", "") if scheme == "ipc" else host  # a path may have blanks
+    checked = host
+    if scheme == "ipc" and ":" not in host:  # with a colon, blanks probably separate endpoints
+        checked = host.replace(" ", "")
     if not checked or "\0" in checked or any(character.isspace() for character in checked):
         raise ValueError(f"{text!r} has no valid {'path' if scheme == 'ipc' else 'host'}")
     if scheme == "ipc":
