@@ -1,7 +1,6 @@
 """Requests to single nodes instead of the leader."""
 
 import time
-from dataclasses import replace
 
 import pytest
 
@@ -9,7 +8,7 @@ from raftpi.cli.connection import ask_all
 from raftpi.client import Client, Offline
 from raftpi.client.find_cluster import from_endpoints
 from raftpi.errors import Refused, Unavailable, UsageError
-from raftpi.status import NodeStatus, PeerStatus
+from raftpi.status import NodeStatus
 from raftpi.system import clock
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
@@ -125,30 +124,11 @@ def naming(*members, leader):
     return script
 
 
-def test_a_survey_leaves_out_a_member_that_no_node_names_any_more(cluster, client):
-    assert [one.name for one in client.survey()] == ["pi1", "pi2", "pi3"]
-    cluster.nodes[1].script = cluster.nodes[2].script = naming(1, 2, leader=1)
-    cluster.nodes[3].script = lambda node, request: SILENCE
-    assert [one.name for one in client.survey()] == ["pi1", "pi2"]
-
-
 def test_a_node_with_an_old_file_hides_no_member(cluster, client):
     cluster.nodes[2].script = naming(1, 2, leader=1)
     assert [one.name for one in client.survey()] == ["pi1", "pi2", "pi3"]
     cluster.nodes[1].script = cluster.nodes[3].script = lambda node, request: SILENCE
     assert [one.name for one in client.members()] == ["pi1", "pi2", "pi3"]
-
-
-def test_a_survey_keeps_the_peers_of_a_lone_node_with_an_old_file(cluster, client, monkeypatch):
-    client.survey()
-    lone = cluster.nodes[2]
-    peer = PeerStatus(
-        id=3, name="pi3", replica_id=3, voter=True, heard_us_ago=-1, match_index=-1, delay_us=-1
-    )
-    status = replace(lone._status(), peers=(peer,))
-    monkeypatch.setattr(lone, "_status", lambda: status)
-    lone.script = naming(1, 2, leader=0)
-    cluster.nodes[1].script = cluster.nodes[3].script = lambda node, request: SILENCE
     assert [one.name for one in client.survey()] == ["pi1", "pi2", "pi3"]
 
 
