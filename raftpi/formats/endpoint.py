@@ -88,7 +88,8 @@ def connect_endpoint(text: str) -> str:
     """
     scheme, host, port = _split(_with_scheme(text.strip()))
     checked = host
-    if scheme == "ipc" and ":" not in host:  # with a colon, blanks probably separate endpoints
+    # An absolute path may have blanks. With a colon, they probably separate endpoints.
+    if scheme == "ipc" and host.startswith("/") and ":" not in host:
         checked = host.replace(" ", "")
     if not checked or "\0" in checked or any(character.isspace() for character in checked):
         raise ValueError(f"{text!r} has no valid {'path' if scheme == 'ipc' else 'host'}")

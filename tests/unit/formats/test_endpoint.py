@@ -135,8 +135,9 @@ def test_the_path_of_a_socket_may_have_a_blank():
     endpoint = "ipc:///My Projects/client.sock"
     assert connect_endpoint(endpoint) == endpoint
     assert parse_endpoints([endpoint]) == (endpoint,)
-    with pytest.raises(ValueError, match="no valid path"):
-        connect_endpoint("ipc:///run/raftpi/client.sock pi2:7201")
+    for mistyped in ("ipc:///run/raftpi/client.sock pi2:7201", "ipc:// /run/raftpi/client.sock"):
+        with pytest.raises(ValueError, match="no valid path"):
+            connect_endpoint(mistyped)
 
 
 @pytest.mark.parametrize(
