@@ -79,12 +79,16 @@ class Scenario:
         wait_until(holds, what, self.size.wait_limit_s, poll_s=0.25)
 
     def wait_until_well(self):
-        """Wait until all boards are green or blue, and have applied all that was written before."""
+        """Wait until all boards are green or blue, and have applied and synced all earlier writes.
+
+        A follower whose card stalls applies what the other two have committed, and does not write
+        it if it is stopped meanwhile.
+        """
         self.wait(lambda: self.cluster.is_well(self.statuses()), "all LEDs are green or blue")
         revision = self.admin.put("mark", "")
         self.wait(
             lambda: self.cluster.is_well(
-                [s for s in self.statuses() if s.applied_index >= revision]
+                [s for s in self.statuses() if min(s.applied_index, s.durable_index) >= revision]
             ),
             "all boards have caught up",
         )
