@@ -19,7 +19,8 @@ POSITIONS = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.POSITION
 
 def describe_python(paths: Iterable[str]) -> dict[str, Any]:
     """Describe what is found under these import paths, like `raftpi.client.Client`."""
-    found = dict(_resolved(paths))
+    # A class with several paths is known by the last one, so their order must be fixed.
+    found = dict(_resolved(sorted(paths)))
     # Whatever is taken or returned must be the very class that stands under the path.
     classes = {thing: path for path, thing in found.items() if isinstance(thing, type)}
     return {path: _describe(thing, classes) for path, thing in found.items()}

@@ -6,8 +6,9 @@ import pytest
 from raftpi.status import unpack_status
 from tests.integration.compatibility.protocol_samples import configuration, entry, member
 from tests.integration.compatibility.public_samples import BARE_STATUS, FULL_STATUS
+from tests.integration.compatibility.records import recorded
 from tests.integration.compatibility.samples import CODECS, SAMPLES
-from tests.integration.compatibility.versions import RELEASES, recorded
+from tests.integration.compatibility.versions import RELEASES
 
 RELEASED = {commit: recorded(commit, "bytes") for commit in RELEASES}
 # Bytes that several releases share are checked once.

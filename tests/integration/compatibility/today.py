@@ -1,6 +1,6 @@
 """What is compared with the releases, except bytes and Python, as today's raftpi has it.
 
-The names in `DOCUMENTS` are those of the files in released/.
+The names in `DOCUMENTS` are those of the records in released/.
 """
 
 import re
