@@ -1,4 +1,4 @@
-"""What 0.5.0 and 0.6.0 stored for services, jobs and followed files still takes effect.
+"""What releases stored for services, jobs, backups and followed files still takes effect.
 
 The assertions are in the programs of these releases.
 """
@@ -16,7 +16,7 @@ from tests.support.programs import need
 from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
-ARCHIVES = {"2e15bc38": "services.zip", "7891ff25": "wishes.zip"}
+ARCHIVES = {"2e15bc38": "services.zip", "7891ff25": "wishes.zip", "3bf2fe03": "tasks.zip"}
 ENTER_BOARD = Path(__file__).parent / "own_board" / "enter"
 UNSHARE = ("unshare", "--map-root-user", "--mount", "--net")
 # A zip file keeps no modes.
@@ -53,12 +53,28 @@ def test_jobs_crashes_an_unreported_outage_and_an_owed_reload_take_effect(
     TODAY.run(program, "--stored", stored, str(gateway_port))
 
 
-@pytest.mark.parametrize("commit", ["7891ff25"])
-@pytest.mark.parametrize("part", soak_except(["stops"], ["stops", "moves", "returns"]))
-def test_the_wishes_of_the_owner_take_effect(program: str, stored: str, part: str) -> None:
+def run_part(program: str, stored: str, part: str) -> None:
+    """Run a part of the program in namespaces, with which all its processes end."""
     own_processes = (*UNSHARE, "--pid", "--kill-child", "--mount-proc")
     words = [*own_processes, sys.executable, program, "--stored", stored, part]
     subprocess.run(words, env=os.environ | {"PYTHONPATH": str(ROOT)}, timeout=600, check=True)
+
+
+@pytest.mark.parametrize("commit", ["7891ff25"])
+@pytest.mark.parametrize("part", ["stops", "moves", "returns"])
+@pytest.mark.soak
+def test_the_wishes_of_the_owner_take_effect(program: str, stored: str, part: str) -> None:
+    run_part(program, stored, part)
+
+
+@pytest.mark.parametrize("commit", ["3bf2fe03"])
+@pytest.mark.parametrize(
+    "part", soak_except(["backups"], ["backups", "jobs", "files", "moves", "keys"])
+)
+def test_the_tasks_of_the_owner_work_with_the_stored_cluster(
+    program: str, stored: str, part: str
+) -> None:
+    run_part(program, stored, part)
 
 
 @pytest.mark.parametrize("commit", ARCHIVES)
