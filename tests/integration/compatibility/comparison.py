@@ -6,6 +6,7 @@ before.
 """
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 # Lower is free, higher is free; and of a list only the removal of an item is free.
@@ -18,17 +19,19 @@ CHOICE = "anyOf"
 CORRECTED = ("/v1/transaction / post / required: body is new",)
 
 
-def lost(released: Any, today: Any, where: str = "") -> Iterator[str]:
+def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -> Iterator[str]:
     """Yield a sentence for each thing of the release that is missing or different today.
 
-    A null in the release stands for any value.
+    A null in the release stands for any value. With `is_live`, so does a null of today: what a
+    running cluster returns may be an empty list, or a figure that it has not measured yet.
     """
+    lost_in = partial(lost, is_live=is_live)
     are_objects = isinstance(released, dict) and isinstance(today, dict)
     if are_objects and CHOICE in today.keys() - released.keys():
         # New parameters may ask for another answer. test_program.py checks the answers themselves.
         common = {name: value for name, value in today.items() if name != CHOICE}
         forms = [common, *today[CHOICE]]
-        yield from min([list(lost(released, form, where)) for form in forms], key=len)
+        yield from min([list(lost_in(released, form, where)) for form in forms], key=len)
     elif are_objects:
         for name, value in released.items():
             place = f"{where} / {name}" if where else name
@@ -38,11 +41,11 @@ def lost(released: Any, today: Any, where: str = "") -> Iterator[str]:
                 added = [f"{place}: {new} is new" for new in today[name] if new not in value]
                 yield from (text for text in added if not text.endswith(CORRECTED))
             elif not _is_wider(name, value, today[name]):
-                yield from lost(value, today[name], place)
+                yield from lost_in(value, today[name], place)
     elif isinstance(released, list) and isinstance(today, list) and len(released) <= len(today):
         for at, (value, other) in enumerate(zip(released, today, strict=False)):
-            yield from lost(value, other, f"{where} / {at}")
-    elif released != today and released is not None and today is not None:
+            yield from lost_in(value, other, f"{where} / {at}")
+    elif released != today and released is not None and not (is_live and today is None):
         yield f"{where}: was {released!r}, is {today!r}"
 
 
