@@ -1,11 +1,18 @@
 ---
-# Starts raftpi on every board, or on some: ansible-playbook start.yml --limit pi3
+# Starts raftpi on every board, on one, or on some:
+#
+#   ansible-playbook start.yml [-e raftpi_board=pi3] [--limit pi2,pi3]
 - name: Start raftpi
   hosts: raftpi
   gather_facts: false
   environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
   become: true
   tasks:
+    - name: Choose the boards
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: choose_boards
+
     - name: Start raftpi
       ansible.builtin.include_role:
         name: raftpi
@@ -16,4 +23,5 @@
         name: raftpi
         tasks_from: summary
       vars:
-        raftpi_shown_members: "{{ raftpi_members | selectattr('host', 'in', ansible_play_hosts_all) }}"
+        raftpi_named_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
+        raftpi_shown_members: "{{ raftpi_members | selectattr('host', 'in', [raftpi_named_host] if raftpi_named_host else ansible_play_hosts_all) }}"
