@@ -57,7 +57,8 @@ TABLES = {
         BOARD_READ._replace(title="one linearizable read on a follower's board, simulated Wi-Fi"),
         READ._replace(title="the same beside the leader, without a network"),
         PUTS_16,
-        SILENT_EQUAL,
+        SILENT_WIFI._replace(title="failover, leader silent, both with 1.5 s, as for Wi-Fi"),
+        SILENT_EQUAL._replace(title="the same with 150 ms, as for cables"),
         MEMORY,
     ),
     "board": (
