@@ -1,6 +1,7 @@
 """Keys and values as text. The cluster stores bytes; programs may give and read UTF-8 and JSON."""
 
 import json
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from raftpi.errors import DecodeError, UsageError
@@ -126,3 +127,14 @@ def _shown(name: bytes) -> str:
         return repr(name.decode())
     except UnicodeDecodeError:
         return repr(name)
+
+
+def common_prefix(keys: Sequence[bytes]) -> bytes:
+    """Return the longest prefix that all keys have. It is empty if there are no keys."""
+    # Every other key is sorted between these two, so it has what they share.
+    first = min(keys, default=b"")
+    last = max(keys, default=b"")
+    for at, byte in enumerate(first):
+        if byte != last[at]:
+            return first[:at]
+    return first

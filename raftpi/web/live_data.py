@@ -10,7 +10,6 @@ import codecs
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from itertools import count
-from os.path import commonprefix
 
 from raftpi.client import AsyncClient
 from raftpi.client.core.watch_calls import WatchEvent
@@ -18,6 +17,7 @@ from raftpi.command import List
 from raftpi.coordination import KeyChange, LockState, Watch
 from raftpi.errors import RaftpiError
 from raftpi.formats.json_documents import Document
+from raftpi.text import common_prefix
 from raftpi.web.watches import SharedWatches
 
 ROW_COUNT = 200
@@ -92,7 +92,7 @@ class LiveData:
         """Show the names with one of `prefixes`; call `publish(event, document)` on changes."""
         self._prefixes = prefixes
         # One watch and one list of locks serve all prefixes.
-        self._common = commonprefix(prefixes) or b""  # noqa: RUF071  # keys are no paths
+        self._common = common_prefix(prefixes)
         self._client = client
         self._watches = watches
         self._publish = publish

@@ -21,6 +21,7 @@ from raftpi.client import (
 )
 from raftpi.command import CompareAndSwap, Item
 from raftpi.errors import DecodeError, RaftpiError, UsageError
+from raftpi.text import common_prefix
 
 KEY = "küche".encode()
 # What has a value, and how an error names it.
@@ -127,3 +128,17 @@ def test_an_operation_is_matched_and_replaced() -> None:
             assert value == b"c"
         case other:
             pytest.fail(repr(other))
+
+
+@pytest.mark.parametrize(
+    ("keys", "prefix"),
+    [
+        ([], b""),
+        ([b"room/a"], b"room/a"),
+        ([b"room/b", b"room", b"room/a"], b"room"),
+        ([b"room/a", b"roof\xff", b"room/a"], b"roo"),
+        ([b"a", b""], b""),
+    ],
+)
+def test_the_common_prefix_of_keys(keys, prefix) -> None:
+    assert common_prefix(keys) == prefix

@@ -20,6 +20,7 @@ from raftpi.coordination import TRANSACTION_COUNT, KeyChange, Transaction
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.salvage import SeveralBackups
+from raftpi.text import common_prefix
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -184,7 +185,7 @@ def _within_rights(names: Iterable[bytes], use: Callable[[bytes], None]) -> None
     groups = [sorted(names)]
     while groups:
         group = groups.pop()
-        prefix = _common_prefix(group[0], group[-1])
+        prefix = common_prefix(group)
         try:
             use(prefix)
         except PermissionDenied:
@@ -209,13 +210,6 @@ def _check_rights(client: "Client", names: Iterable[bytes]) -> None:
             return  # see `check_sizes`
 
     _within_rights(names, probe)
-
-
-def _common_prefix(first: bytes, last: bytes) -> bytes:
-    """Return with what both names begin, and so all that are sorted between them."""
-    pairs = enumerate(zip(first, last, strict=False))
-    end = next((at for at, (one, other) in pairs if one != other), min(len(first), len(last)))
-    return first[:end]
 
 
 class _WantedKeys:

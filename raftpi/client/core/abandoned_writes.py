@@ -8,7 +8,6 @@ So the abandoned write has run before the fence, or it never runs.
 """
 
 from collections.abc import Iterator
-from os.path import commonprefix
 from typing import assert_never
 
 from raftpi.command import CompareAndSwap, Delete, Operation, Put, Stamp, pack_command
@@ -21,6 +20,7 @@ from raftpi.coordination import (
     Unlock,
     pack_extended,
 )
+from raftpi.text import common_prefix
 
 
 class AbandonedWrites:
@@ -47,7 +47,7 @@ class AbandonedWrites:
         else:
             fence = pack_extended(stamp, Transaction())
         earlier = self._up_to(stamp)
-        prefix = commonprefix([*names, *earlier.values()]) or b""  # noqa: RUF071  # no paths
+        prefix = common_prefix([*names, *earlier.values()])
         self._fences[stamp] = (prefix, fence)
         for one in earlier:
             self._fences.pop(one, None)
