@@ -56,7 +56,8 @@ class Wishes(NamedTuple):
     """All keys of one entry.
 
     `revision` is that of the last stop or start, or 0. `return_count` says how often the service
-    has lately returned to its preferred board.
+    has lately returned to its preferred board. `is_name_unknown`: the command that stored the stop
+    found no board that has the entry.
     """
 
     is_stopped: bool = False
@@ -64,6 +65,7 @@ class Wishes(NamedTuple):
     move: Move | None = None
     return_count: int = 0
     standbys: Standbys | None = None
+    is_name_unknown: bool = False
 
 
 def key_of(name: str, part: str = "") -> str:
@@ -71,9 +73,12 @@ def key_of(name: str, part: str = "") -> str:
     return f"{PREFIX}{name}/{part}"
 
 
-def wish_text(*, is_stopped: bool) -> str:
+def wish_text(*, is_stopped: bool, is_name_unknown: bool = False) -> str:
     """Return the value of the key WISH."""
-    return json.dumps({"is_stopped": is_stopped})
+    fields = {"is_stopped": is_stopped}
+    if is_name_unknown:
+        fields["is_name_unknown"] = True
+    return json.dumps(fields)
 
 
 def returns_text(count: int) -> str:
@@ -89,8 +94,12 @@ def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
     found = {key.key: key for key in keys}
     wishes = Wishes()
     if wish := found.get(key_of(name, WISH).encode()):
-        is_started = _fields(wish).get("is_stopped") is False
-        wishes = wishes._replace(is_stopped=not is_started, revision=wish.revision)
+        fields = _fields(wish)
+        wishes = wishes._replace(
+            is_stopped=fields.get("is_stopped") is not False,
+            revision=wish.revision,
+            is_name_unknown=fields.get("is_name_unknown") is True,
+        )
     if move := found.get(key_of(name, MOVE).encode()):
         fields = _fields(move)
         is_accepted = fields.get("is_accepted") is True

@@ -207,7 +207,11 @@ class Holder:
             return self._begin_reading()
         if state is RequestState.QUEUED:
             self._tell("waits for its turn")
-            self._placement.answer(self._wishes)
+            if self._request.queued_us is not None:
+                self._placement.answer(self._wishes)
+            elif self._wishes.standbys is not None:
+                # An answer now would count for the place that a dead process has left.
+                return self._board.now_us() + POLL_US
         elif state is RequestState.NO_ANSWER:
             self._tell_silence(self._request.silence)
         if self._board.address is None:
