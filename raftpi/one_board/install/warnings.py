@@ -1,5 +1,6 @@
 """What `apply` warns of. A warning refuses nothing."""
 
+import re
 from collections.abc import Sequence
 
 from raftpi.errors import RaftpiError
@@ -10,13 +11,20 @@ from raftpi.one_board.jobs import calendar
 from raftpi.one_board.systemd.unit_files import is_installed
 from raftpi.one_board.systemd.unit_state import load_failure, properties
 
+QUOTED = re.compile(r"""\\.|'[^']*'|"(\\.|[^"\\])*\"""", re.DOTALL)
+
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
-    """Return the warnings about the calendars and units of these entries, and dependent units."""
+    """Return the warnings about the calendars, checks and units of entries, and dependent units."""
     warnings = []
     for entry in entries:
         if misreading := calendar.misreading(entry.calendar):
             warnings.append(f"{entry.name}: {misreading}")
+        if "&>" in QUOTED.sub("_", entry.check):
+            warnings.append(
+                f"{entry.name}: /bin/sh takes `&>` as the start of a background job, so that part "
+                "of the check always passes. Write `>/dev/null 2>&1`"
+            )
         if not entry.unit:
             continue
         try:

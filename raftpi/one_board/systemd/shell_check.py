@@ -10,6 +10,8 @@ from raftpi.system.shell_command import failure_of
 LIMIT_S = 10.0
 NOBODY = 65534
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "LANG": "C.UTF-8"}
+# The check comes in a variable. In the shell's command line, `pgrep -f NAME` would always find it.
+RUN_CHECK = 'eval "unset CHECK; $CHECK"'
 
 
 @dataclass(slots=True)
@@ -34,12 +36,12 @@ class ShellCheck:
 
     def _run(self, run: ShellRun, shows_errors: bool) -> None:
         failure = failure_of(
-            self._command,
+            RUN_CHECK,
             LIMIT_S,
             user=NOBODY,
             group=NOBODY,
             extra_groups=[],
-            env=ENVIRONMENT,
+            env=ENVIRONMENT | {"CHECK": self._command},
             cwd="/",
             stdout=subprocess.DEVNULL,
             stderr=None if shows_errors else subprocess.DEVNULL,

@@ -45,3 +45,12 @@ def test_its_children_end_with_it(capfd):
     assert failure_of("sleep 200 & echo $! >&2") is None
     pid = int(capfd.readouterr().err)
     wait_until(lambda: has_ended(pid))
+
+
+def test_a_search_for_a_process_does_not_find_the_check():
+    assert failure_of("grep -q no-such-server /proc/$$/cmdline && true") == "ended with exit code 1"
+
+
+def test_the_text_of_a_check_is_read_once(capfd):
+    assert failure_of('a=\'$b  "c\'\necho "$a" $# $CHECK >&2 # a comment') is None
+    assert capfd.readouterr().err == '$b  "c 0\n'
