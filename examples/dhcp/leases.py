@@ -8,7 +8,18 @@ from raftpi.errors import RaftpiError
 
 PREFIX = "dhcp/"
 FIELD_COUNT = 5
+NAME_INDEX = 3
+# tasks.yml gives these to no device. But dnsmasq would keep the name of a lease from before that.
+RESERVED_NAMES = ("localhost", "wpad")
 RETRY_S = 2
+
+
+def without_reserved_name(line: str) -> str:
+    """Return a lease, with * instead of a name that no device may have."""
+    fields = line.split()
+    if fields[NAME_INDEX].lower().partition(".")[0] in RESERVED_NAMES:
+        fields[NAME_INDEX] = "*"
+    return " ".join(fields)
 
 
 def print_leases() -> None:
@@ -21,7 +32,7 @@ def print_leases() -> None:
     for entry in entries:
         # dnsmasq reads words, not lines. So one wrong value would spoil all that follow.
         if entry.value.isascii() and len(entry.value.split()) == FIELD_COUNT:
-            print(entry.text)
+            print(without_reserved_name(entry.text))
         else:
             print(f"{entry.key!r} is left out: it is no lease", file=sys.stderr)
 

@@ -38,8 +38,12 @@
       domain-needed
       bogus-priv
       # Browsers would take their proxy from a device with this name.
-      dhcp-name-match=set:wpad,wpad
-      dhcp-ignore-names=tag:wpad
+      dhcp-name-match=set:reserved,wpad
+      dhcp-name-match=set:reserved,wpad.*
+      # Some devices call themselves so. Programs on others would take them for their own computer.
+      dhcp-name-match=set:reserved,localhost
+      dhcp-name-match=set:reserved,localhost.*
+      dhcp-ignore-names=tag:reserved
       # /etc/hosts differs between the boards, and /etc/resolv.conf may name this server.
       no-hosts
       no-resolv
