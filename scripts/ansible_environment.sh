@@ -32,7 +32,8 @@ if ! command -v ssh >/dev/null 2>&1; then
         fail "This command failed: apt-get install openssh-client"
 fi
 
-if [ -f "$venv/stamp" ] && [ "$(cat "$venv/stamp")" = "$(recipe)" ] && "$venv/bin/python" -c '' 2>/dev/null; then
+# After an upgrade of the system, bin/python may be a newer Python that finds no packages.
+if [ -f "$venv/stamp" ] && [ "$(cat "$venv/stamp")" = "$(recipe)" ] && "$venv/bin/python" -c 'import pip' 2>/dev/null; then
     exit 0
 fi
 
@@ -51,5 +52,5 @@ mkdir -p "$venv"
 "$python" -m venv "$venv" ||
     fail "$python cannot create virtual environments. On Debian: sudo apt-get install python3-venv"
 # shellcheck disable=SC2086  # one argument per package
-"$venv/bin/python" -m pip -qq --disable-pip-version-check install $packages
+"$venv/bin/python" -m pip -qq --disable-pip-version-check install --prefer-binary $packages
 recipe >"$venv/stamp"

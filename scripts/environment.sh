@@ -51,7 +51,7 @@ need_packages() {
 
 # Print the interpreter to use: PYTHON, or the first one in PATH that is new enough.
 find_python() {
-    for candidate in ${PYTHON:-python3 python3.14 python3.13 python3.12 python3.11}; do
+    for candidate in ${PYTHON:-python3 python3.15 python3.14 python3.13 python3.12 python3.11}; do
         if is_new_enough "$candidate"; then
             printf '%s\n' "$candidate"
             return
@@ -68,13 +68,25 @@ recipe() {
 
 is_ours() { [ -f "$venv/place" ]; }
 
+# After an upgrade of the system, bin/python may be a link to a newer Python. That one starts, but
+# looks for its packages in a directory that does not exist.
+has_its_packages() {
+    "$venv/bin/python" -c 'import os, sys, sysconfig; sys.exit(not os.path.isdir(sysconfig.get_path("purelib")))'
+}
+
 # The environment is usable if it was not moved, and has the interpreter in PYTHON.
 is_usable() {
     is_new_enough "$venv/bin/python" || return 1
+    has_its_packages || return 1
     if is_ours && [ "$(cat "$venv/place")" != "$PWD" ]; then return 1; fi
     [ -n "${PYTHON:-}" ] || return 0
     base='import sys; print(sys.base_prefix, sys.version)'
     [ "$("$PYTHON" -c "$base" 2>/dev/null)" = "$("$venv/bin/python" -c "$base")" ]
+}
+
+# pip's command `raftpi` would end with a traceback once the system has another Python.
+write_command() {
+    if [ "$extra" = boards ] && is_ours; then "$venv/bin/python" scripts/owner_command.py "$venv"; fi
 }
 
 install_packages() {
@@ -92,7 +104,9 @@ install_packages() {
         test) set -- -c constraints.txt -e ".[$extras]" ;;
         *) set -- -e ".[$extras]" ;;
     esac
-    "$venv/bin/python" -m pip -qq --disable-pip-version-check install "$@" || return
+    # The newest release of a package may have no wheel for this computer, and need a compiler.
+    "$venv/bin/python" -m pip -qq --disable-pip-version-check install --prefer-binary "$@" || return
+    write_command
     IFS=,
     for included in $extras; do recipe "$included" >"$venv/stamp-$included"; done
 }
@@ -111,6 +125,7 @@ if [ "$extra" = wheel ] && [ -f "$venv/stamp-boards" ]; then extra=boards; fi
 
 stamp=$venv/stamp-$extra
 if is_usable && [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(recipe "$extra")" ]; then
+    write_command
     exit 0
 fi
 
@@ -125,6 +140,9 @@ if { [ -e "$venv" ] || [ -L "$venv" ]; } && ! is_ours; then
     remedy="delete it, or choose another directory with VENV=DIR"
     [ -f "$venv/pyvenv.cfg" ] || fail "$venv exists, but is no virtual environment; $remedy"
     [ -z "${PYTHON:-}" ] || is_new_enough "$PYTHON" || fail "PYTHON=$PYTHON is not Python $oldest or newer."
+    if is_new_enough "$venv/bin/python" && ! has_its_packages; then
+        fail "Your $venv was created with another version of Python; $remedy"
+    fi
     is_usable || fail "Your $venv does not have ${PYTHON:-Python $oldest or newer}; $remedy"
     say "Installing the packages for \`make $extra\` in your $venv (this may take two minutes)"
     # uv creates environments without pip.

@@ -18,6 +18,12 @@ from raftpi.system.paths import quoted
 # 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
 ADMIN, READ, LIMITED = "admin", "read", "limited"
 _SETTINGS = ("name", "role", "sha256", "read", "write")
+# In WSL, every file on a Windows drive has this mode, and chmod does nothing (microsoft/WSL#81).
+WINDOWS_MODE = 0o777
+WINDOWS_ADVICE = (
+    " (in WSL, that has no effect below /mnt/c: first move the clone into your Linux home "
+    "directory, ~)"
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,10 +81,11 @@ def read_tokens(path: Path) -> tuple[Token, ...]:
     """Return the tokens of the file. Raises KeyProblem, which says what to do."""
     try:
         with path.open("rb") as file:
-            if os.fstat(file.fileno()).st_mode & 0o022:
+            mode = os.fstat(file.fileno()).st_mode & 0o777
+            if mode & 0o022:
                 raise KeyProblem(
                     f"{path}: other users can write to this file, and so give themselves access: "
-                    f"chmod 640 {quoted(path)}"
+                    f"chmod 640 {quoted(path)}{WINDOWS_ADVICE if mode == WINDOWS_MODE else ''}"
                 )
             text = file.read().decode(TOML_ENCODING)
     except FileNotFoundError as error:

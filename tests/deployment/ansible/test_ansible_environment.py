@@ -17,7 +17,7 @@ case "$*" in
     "-m venv "*) echo venv >>{root}/asked; mkdir -p "$3/bin"; cp "$0" "$3/bin/python"
         touch "$3/pyvenv.cfg" ;;
     "-m pip "*) echo pip >>{root}/asked; [ ! -e {root}/network-is-down ] ;;
-    "-c ") ;;
+    "-c import pip") [ ! -e "$0.is-upgraded" ] ;;
     *) echo "unexpected: $*" >&2; exit 99 ;;
 esac
 """
@@ -95,6 +95,13 @@ def test_another_directory_is_never_deleted(machine: Machine) -> None:
     assert done.returncode != 0
     assert "no virtual environment" in done.stderr
     assert (machine.venv / "letters").exists()
+
+
+def test_a_newer_python_of_the_system_creates_it_again(machine: Machine) -> None:
+    machine.run()
+    (machine.venv / "bin/python.is-upgraded").touch()
+    assert machine.run().returncode == 0
+    assert machine.calls() == ["venv", "pip"] * 2
 
 
 def test_an_old_python_is_reported(machine: Machine) -> None:

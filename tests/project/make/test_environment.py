@@ -12,12 +12,15 @@ import pytest
 from tests import ROOT
 
 TOOLS = ("sh", "cat", "cksum", "cp", "mkdir", "mktemp", "rm", "tail", "touch")
+INSTALL = "-qq --disable-pip-version-check install --prefer-binary"
 
 PYTHON = """#!/bin/sh
 case "$*" in
     *"sys.version_info < "*) [ ! -e {machine}/python-is-old ] ;;
     *"import ensurepip"*) [ ! -e {machine}/venv-is-missing ] ;;
     *"%d.%d"*) echo 3.11 ;;
+    *purelib*) [ ! -e "$0.is-upgraded" ] ;;
+    scripts/owner_command.py*) ;;
     *base_prefix*) cat {machine}/base ;;
     "-m venv "*) echo "venv $3" >>{machine}/asked; mkdir -p "$3/bin"
         cp "$0" "$3/bin/python"; touch "$3/pyvenv.cfg" ;;
@@ -98,7 +101,7 @@ def creation_calls(extras: str) -> list[str]:
     constraints = "-c constraints.txt " if "test" in extras else ""
     return [
         "venv .venv",
-        f"pip -m pip -qq --disable-pip-version-check install {constraints}-e .[{extras}]",
+        f"pip -m pip {INSTALL} {constraints}-e .[{extras}]",
     ]
 
 
@@ -292,3 +295,25 @@ def test_clean_deletes_an_environment_whose_installation_has_failed(machine):
     assert machine.make("test").returncode == 1
     machine.make("clean")
     assert not (machine.repository / ".venv").exists()
+
+
+@pytest.mark.parametrize("extra", ["test", "boards"])
+def test_a_newer_python_of_the_system_creates_it_again(machine, extra):
+    machine.make(extra)
+    calls = machine.calls()
+    (machine.repository / ".venv/bin/python.is-upgraded").touch()
+    assert machine.make(extra).returncode == 0
+    assert machine.calls() == calls
+
+
+def test_the_environment_of_the_user_stays_after_an_upgrade_of_python(machine, own_package):
+    machine.make("demo")
+    own_package.with_name("python.is-upgraded").touch()
+    refused = machine.make("demo")
+    assert (refused.returncode, own_package.exists()) == (1, True)
+    assert "was created with another version of Python; delete it" in refused.stderr
+
+
+def test_the_newest_python_is_found_by_its_own_name(machine):
+    (machine.bin / "python3").rename(machine.bin / "python3.15")
+    assert machine.make("demo").returncode == 0

@@ -116,6 +116,13 @@ def test_an_invalid_file_is_rejected(path: Path, text: str, message: str) -> Non
         read_tokens(path)
 
 
+def test_a_file_on_a_windows_drive_gets_advice_for_wsl(path: Path) -> None:
+    add_token(path, "anna", "read")
+    path.chmod(0o777)
+    with pytest.raises(KeyProblem, match="/mnt/c: first move the clone into your Linux home"):
+        read_tokens(path)
+
+
 def test_a_file_that_others_can_write_to_is_rejected(path: Path) -> None:
     add_token(path, "anna", "read")
     path.chmod(0o660)
