@@ -5,8 +5,10 @@ from dataclasses import replace
 
 from raftpi import __version__
 from raftpi.config.file import Config
+from raftpi.doctor.dashboard import DASHBOARD_NAME, WEB_UNIT
 from raftpi.doctor.finding import CheckResult, Severity, advice, ok, problem, unknown
 from raftpi.doctor.network import ClusterSurvey
+from raftpi.doctor.own_address import ADDRESS_NAME
 from raftpi.health.cluster_health import assess
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.problem import Problem
@@ -15,7 +17,6 @@ from raftpi.health.problem_kinds import Kind, Level
 CLUSTER_NAME, MORE_NAME = "cluster", "cluster, also"
 IN_USE_NAME = "timing in use"
 MORE_VOTERS = "unless this is intended, add boards to the inventory, and run `make boards`"
-DAEMON_REMEDY = "sudo systemctl start raftpi; the reason is in the journal: journalctl -u raftpi"
 KEY_REMEDY = "run this with sudo, or name a key in RAFTPI_KEY"
 
 
@@ -29,7 +30,7 @@ def judge_cluster(
     if survey.error and not survey.may_ask_all:
         return [unknown(CLUSTER_NAME, survey.error, KEY_REMEDY)]
     if survey.error or not survey.statuses:
-        return [problem(CLUSTER_NAME, survey.error or "no node answers", DAEMON_REMEDY)]
+        return [problem(CLUSTER_NAME, survey.error or "no node answers", _daemon_remedy(shown))]
     health = assess([*survey.statuses, *survey.offline])
     results = [*_health(config, survey, health.problems, shown), *_versions(survey)]
     results.sort(key=lambda result: result.severity is not Severity.PROBLEM)
@@ -46,7 +47,7 @@ def _health(
     if own is None:
         problems = [one for one in problems if one.id != Kind.SILENT.id(name)]
         text = f"the daemon of this board ({name}) does not answer"
-        yield problem(CLUSTER_NAME, text, DAEMON_REMEDY)
+        yield problem(CLUSTER_NAME, text, _daemon_remedy(shown))
     elif not survey.may_ask_all and len(survey.statuses) < len(config.members):
         problems = [one for one in problems if not one.row.needs_all]
         text = f"{name} has {'a' if own.leader else 'no'} leader; "
@@ -61,6 +62,15 @@ def _health(
     if checks and all(checks):
         names = " and ".join(f"`{check}`" for check in dict.fromkeys(checks))
         yield advice(CLUSTER_NAME, "needs attention", f"see {names}")
+
+
+def _daemon_remedy(shown: Sequence[CheckResult]) -> str:
+    advised = {result.name for result in shown if result.severity is Severity.ADVICE}
+    if ADDRESS_NAME in advised:
+        return f"see `{ADDRESS_NAME}`"
+    # What has stopped the daemon, such as a mistake in raftpi.toml, has often stopped both.
+    units = f"raftpi {WEB_UNIT}" if DASHBOARD_NAME in advised else "raftpi"
+    return f"sudo systemctl start {units}; the reason is in the journal: journalctl -u raftpi"
 
 
 def _reporting_check(found: Problem, board: str, shown: Sequence[CheckResult]) -> str:

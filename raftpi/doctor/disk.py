@@ -1,5 +1,6 @@
 """Checks of the disk with the data directory: health, free space, sync latency, old data."""
 
+import errno
 import fcntl
 import mmap
 import os
@@ -225,6 +226,8 @@ def check_syncs(
         latencies = measure_syncs(directory, clock_us)
     except OSError as error:
         text = f"cannot write to {directory}: {error.strerror}"
+        if error.errno in (errno.ENOSPC, errno.EDQUOT):
+            return problem(SYNCS_NAME, text, FREE_SPACE_REMEDY), None
         return problem(
             SYNCS_NAME, text, "see the kernel messages (dmesg); replace the SD card"
         ), None

@@ -9,6 +9,7 @@ from raftpi.config.file import Config
 from raftpi.doctor.access import check_access
 from raftpi.doctor.backups import check_backups
 from raftpi.doctor.cluster import IN_USE_NAME, judge_cluster
+from raftpi.doctor.dashboard import check_dashboard
 from raftpi.doctor.disk import Latencies, check_health, check_set_aside, check_space, check_syncs
 from raftpi.doctor.finding import CheckResult, HostSystem, Severity, advice, ok, problem, unknown
 from raftpi.doctor.hardware import (
@@ -35,6 +36,7 @@ from raftpi.doctor.network import (
     wifi_interfaces,
     worst_delay_us,
 )
+from raftpi.doctor.own_address import check_own_address, check_own_host_name
 from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
 from raftpi.doctor.strip import check_strip
 from raftpi.formats.units import shown_duration
@@ -75,10 +77,13 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += [sync_result, space, check_health(data, board), *check_set_aside(data)]
     results += [check_clock(board), *check_wifi(board, network.interfaces), check_power(board)]
     results += [check_watchdog(board), check_journal(board), check_gpio(board)]
+    results += check_dashboard(board)
     if config is not None:
         results += check_strip(config, config_path, board)
         results += check_keys(config, config_path, board)
         results += check_host_names(config, board)
+        results += check_own_address(config, board)
+        results += check_own_host_name(config, board)
         causes = find_causes(config, network.reached, network.survey.hints)
         results += judge_peers(config, network.reached, causes)
         results += check_access(config, network.survey.statuses)
