@@ -530,6 +530,15 @@ def wait_for_gateways(
     return tuple(problems)
 
 
+def gateway_addresses(directory: Path) -> dict[int, str]:
+    """Return the address of each gateway that runs, by the id of its node."""
+    return {
+        node.id: node.http
+        for node in read_record(directory).nodes
+        if node.http is not None and processes.is_running(node.http_pid, node.config, WEB)
+    }
+
+
 def _port(node: LocalNode) -> int:
     return urlsplit(node.http or "").port or 0
 

@@ -31,8 +31,8 @@ def web(arguments: "Namespace") -> int:
     except ModuleNotFoundError as error:
         raise ConfigurationError(
             f"the gateway needs the Python module {error.name}. On a board: sudo apt install "
-            "python3-starlette python3-uvicorn python3-prometheus-client. In a clone of the "
-            "repository: pip install -e '.[demo]'"
+            "python3-starlette python3-uvicorn python3-prometheus-client python3-zmq "
+            "python3-msgpack. In a clone of the repository: pip install -e '.[demo]'"
         ) from error
 
     return run(arguments.config, arguments.listen)
@@ -52,7 +52,7 @@ def led(arguments: "Namespace") -> int:
     except ModuleNotFoundError as error:
         raise ConfigurationError(
             f"the status LED needs the Python module {error.name}: sudo apt install "
-            "python3-gpiozero python3-lgpio python3-zmq"
+            "python3-gpiozero python3-lgpio python3-zmq python3-msgpack"
         ) from error
 
     return run(arguments.config, self_test=arguments.self_test)

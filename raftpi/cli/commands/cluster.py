@@ -14,6 +14,7 @@ from raftpi.local_cluster.cluster import (
     STOP_LIMIT_S,
     LocalCluster,
     StopResult,
+    gateway_addresses,
     spawn_gateways,
     wait_for_gateways,
 )
@@ -202,6 +203,7 @@ def clean(arguments: "Namespace") -> int:
 
 
 def _print_nodes(cluster: LocalCluster, arguments: "Namespace", leader: "NodeStatus") -> None:
+    addresses = gateway_addresses(cluster.directory)
     if arguments.json:
         nodes = [
             {
@@ -212,7 +214,7 @@ def _print_nodes(cluster: LocalCluster, arguments: "Namespace", leader: "NodeSta
                 "peer": node.peer,
                 "client": node.client,
                 "status": node.status,
-                "http": node.http,
+                "http": addresses.get(node.id) if arguments.web else node.http,
                 "leader": node.id == leader.id,
             }
             for node in cluster.nodes
@@ -226,8 +228,8 @@ def _print_nodes(cluster: LocalCluster, arguments: "Namespace", leader: "NodeSta
         rows.append((node.name, str(pid or "-"), node.client, role if pid else "not running"))
     for line in columns(rows, frozenset({1})):
         print_line(line)
-    if arguments.web and cluster.nodes[0].http is not None:
-        print_line(f"dashboard: {cluster.nodes[0].http}")
+    if arguments.web and addresses:
+        print_line(f"dashboard: {addresses[min(addresses)]}")
 
 
 def _print_log_line(name: str, line: str, arguments: "Namespace", *, alone: bool) -> None:

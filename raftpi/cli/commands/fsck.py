@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import TIMEOUT_S, open_client
-from raftpi.cli.output import columns, print_json, print_line
+from raftpi.cli.output import columns, print_json, print_line, print_note
 from raftpi.client.find_cluster import BOARD_CONFIG, endpoint, from_config, has_config
 from raftpi.errors import DirectoryRefused, UsageError
 
@@ -26,6 +26,10 @@ if TYPE_CHECKING:
 
 # A daemon changes its directory while it is read. So damage is only reported if it stays.
 ATTEMPTS_COUNT = 3
+CARD_WARNING = (
+    "warning: unless somebody has changed these files, the SD card has damaged them. It may do so "
+    "again, so replace it soon: see docs/MEMBERS.md"
+)
 
 
 def fsck(arguments: "Namespace") -> int:
@@ -73,6 +77,8 @@ def _repair(path: str, arguments: "Namespace") -> int:
     with as_owner(path):
         done = repair(disk, path, payloads)
     _print(arguments, done.after, "", done, [source.name for source in sources])
+    if found.damages:
+        print_note(CARD_WARNING)
     return done.after.exit_code
 
 

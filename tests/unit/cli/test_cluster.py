@@ -155,6 +155,20 @@ def test_gateways_start_and_end_with_the_cluster(
     assert not processes.is_answering(int(url.rpartition(":")[2]))
 
 
+def test_the_address_of_a_failed_gateway_is_not_printed(
+    directory: Path, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cluster_module, "has_web", lambda: True)
+    monkeypatch.setattr(cluster_module, "spawn_gateways", stand_in.spawn_gateways)
+    made = stand_in.create(directory, 2, web=True)
+    stand_in.behave(made, 1, "no web")
+    code, out, err = run("start")
+    assert (code, "pi1 has no HTTP gateway" in err) == (0, True)
+    assert out.endswith(f"dashboard: {made.node(2).http}\n")
+    nodes = json.loads(run("start", "--json")[1])["nodes"]
+    assert [node["http"] for node in nodes] == [None, made.node(2).http]
+
+
 def test_a_cluster_without_gateways_on_request(
     directory: Path, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:

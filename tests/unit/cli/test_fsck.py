@@ -294,3 +294,12 @@ def test_a_read_error_ends_with_13(run: Run, board: Path, monkeypatch: pytest.Mo
     code, out, err = run("fsck", str(board))
     assert code == 13
     assert str(segment(board)) in out + err
+
+
+def test_a_repair_warns_of_the_card_only_if_it_finds_damage(run: Run, board: Path) -> None:
+    flip(segment(board), 1)
+    code, _, err = run("fsck", "--repair", str(board))
+    assert (code, "the SD card has damaged them" in err) == (0, True)
+    (board / "identity.tmp").touch()  # as after a power cut
+    code, _, err = run("fsck", "--repair", str(board))
+    assert (code, err) == (0, "")

@@ -228,3 +228,16 @@ def test_a_program_that_calls_main_keeps_its_garbage_collector(client: object) -
     before = gc.get_threshold()
     main(["get", "mode"])
     assert gc.get_threshold() == before
+
+
+@pytest.mark.parametrize("module", ["msgpack", "zmq"])
+@pytest.mark.parametrize("words", [["doctor"], ["node", "--config", "raftpi.toml"]])
+def test_a_missing_package_is_named_without_a_traceback(module: str, words: list[str]) -> None:
+    program = (
+        f"import sys; sys.modules[{module!r}] = None; "
+        "from raftpi.cli.main import main; sys.exit(main())"
+    )
+    command = [sys.executable, "-c", program, *words]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    (line,) = done.stderr.splitlines()
+    assert (done.returncode, f"`sudo apt install python3-{module}`" in line) == (1, True)
