@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
 from installer.board import Board
@@ -19,26 +19,30 @@ Problem = tuple[str, str]
 
 
 def problems(boards: Sequence[Board], now_s: float) -> list[str]:
-    """Return a text for each problem. `now_s` is the Unix time of this computer."""
+    """Return the problems, as a text for each remedy. `now_s` is this computer's Unix time."""
     reached = [board for board in boards if not board.login_error]
-    return login_problems(boards) + [
-        _text(board, problem)
+    return login_problems(boards) + _texts(
+        (board, problem)
         for board in reached
         for problem in (*_system_problems(board, now_s), *_name_problems(board, reached))
-    ]
+    )
 
 
 def login_problems(boards: Sequence[Board]) -> list[str]:
-    """Return a text for each board on which ssh or sudo fails."""
-    return [
-        _text(board, problem)
+    """Return the texts for the boards on which ssh or sudo fails."""
+    return _texts(
+        (board, problem)
         for board in boards
         for problem in ([_login_problem(board)] if board.login_error else _sudo_problems(board))
-    ]
+    )
 
 
-def _text(board: Board, problem: Problem) -> str:
-    return f"{board.host}: {problem[0]}\n    {problem[1]}"
+def _texts(found: Iterable[tuple[Board, Problem]]) -> list[str]:
+    """Return each remedy once, below a line for each problem that it solves."""
+    lines: dict[str, list[str]] = {}
+    for board, (wrong, remedy) in found:
+        lines.setdefault(remedy, []).append(f"{board.host}: {wrong}")
+    return ["\n".join([*above, f"    {remedy}"]) for remedy, above in lines.items()]
 
 
 def _login_problem(board: Board) -> Problem:
@@ -51,6 +55,14 @@ def _login_problem(board: Board) -> Problem:
             f"Only if you have written its SD card again, run: ssh-keygen -R {name}",
         )
     reason = board.login_error.splitlines()[-1].rpartition("via ssh: ")[2].rstrip(".")
+    if board.is_silent and "Connection refused" in reason:
+        return (
+            f"it is not reachable ({reason}).",
+            "A device answers at this address, but not by SSH. Check that it is your board. The "
+            "first boot takes some minutes. If SSH stays off, write the SD card with Raspberry "
+            "Pi Imager 2.0 or newer, and enable SSH there. On a board that is in use, run "
+            "instead: sudo systemctl enable --now ssh",
+        )
     if board.is_silent:
         return (
             f"it is not reachable ({reason}).",

@@ -146,6 +146,21 @@ def test_the_advice_for_a_board_that_is_not_found_names_imager_and_wifi():
         assert cause in found
 
 
+def test_equal_remedies_are_printed_once():
+    reasons = {"a": "No route to host", "b": "Connection refused", "c": "Connection timed out"}
+    boards = [
+        from_result(probe_result(name) | {"login": {"msg": reason}})
+        for name, reason in reasons.items()
+    ]
+    silent, refusing = checks.problems(boards, NOW_S)
+    first, second, remedy = silent.splitlines()
+    assert first == "a: it is not reachable (No route to host)."
+    assert second == "c: it is not reachable (Connection timed out)."
+    assert remedy.startswith("    Check its name, power")
+    assert "but not by SSH" in refusing
+    assert "WPA3" not in refusing
+
+
 def test_a_host_key_is_removed_by_the_name_under_which_it_is_stored():
     text = "IDENTIFICATION HAS CHANGED!\nHost key for [a.local]:2222 has changed and you have"
     (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
