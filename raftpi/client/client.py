@@ -615,6 +615,10 @@ class Client:
         """
         return self._run(cluster_calls.members, self._timeout_us)
 
+    def _await_any_node(self) -> None:
+        """Return as soon as a node answers, which is faster than `members`. Raises Unavailable."""
+        self._run(cluster_calls.await_any_node, self._timeout_us)
+
     def transfer(self, node: int | str | None = None, *, timeout_s: float | None = None) -> None:
         """Transfer leadership to another node. Return when the leader has started the transfer.
 

@@ -17,7 +17,7 @@ import tomllib
 from copy import copy
 from dataclasses import field, fields
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import zmq
 
@@ -475,6 +475,14 @@ TRUST_NAME = "trusted.toml"
 BOARD_TRUST = Path("/etc/raftpi") / TRUST_NAME
 
 
+class Offer(NamedTuple):
+    """The text of a node's trusted.toml, which it sent while the client had the keys `replaces`."""
+
+    text: bytes
+    replaces: Trust
+    received_us: int
+
+
 class TrustFile:
     """The trusted.toml of a client, which can become older than those of the boards.
 
@@ -488,6 +496,10 @@ class TrustFile:
         self.latest: Trust | None = None
         # A client that finds a key that it does not know asks the nodes, but not before this time.
         self.next_request_us = 0
+        # By endpoint of a node: when to ask it for its file again, and its last answer. Several
+        # threads read `offers`, so it is replaced and never changed.
+        self.offer_due_us: dict[str, int] = {}
+        self.offers: dict[str, Offer] = {}
         # Why the file could not be read again, so that the former keys are still in use.
         self.problem = ""
         if path is not None and os.path.realpath(path) == os.path.realpath(BOARD_TRUST):

@@ -119,6 +119,7 @@ class Caller(ABC):
         self.abandoned: AbandonedWrites | None = None
         self.is_closing = is_closing
         self.streams = Streams()
+        self._in_use = ""  # where the last request went, apart from those for the members
 
     @abstractmethod
     def now_us(self) -> int:
@@ -138,6 +139,8 @@ class Caller(ABC):
 
     def send(self, endpoint: str, request: Request, now_us: int) -> bool:
         """Do the same as `send_frame` for a request that is not packed yet."""
+        if not isinstance(request, DiscoverRequest):
+            self._in_use = endpoint
         return self.send_frame(endpoint, request.request_id, pack_request(request), now_us)
 
     def limit_us(self, endpoint: str, due_us: int) -> int:
@@ -157,7 +160,7 @@ class Caller(ABC):
 
         Do this before another request, so that the answers arrive before the call ends.
         """
-        for endpoint in self.nodes.take_due(self.now_us()):
+        for endpoint in self.nodes.take_due(self.now_us(), self._in_use):
             self.send(endpoint, DiscoverRequest(request_id=self.next_id()), self.now_us())
 
     def stream_has_news(self) -> None:  # noqa: B027

@@ -111,8 +111,8 @@ class Flashing:
     def __exit__(self, *_: object) -> None:
         return None
 
-    def members(self) -> list[object]:
-        return []
+    def _await_any_node(self) -> None:
+        pass
 
     def identify(self, node: str, duration_s: float) -> None:
         self.asked.append((node, duration_s))

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from raftpi.client.core.known_nodes import MEMBERS_PERIOD_US, KnownNodes
+from raftpi.client.core.known_nodes import MEMBERS_PERIOD_US, REFRESH_PERIOD_US, KnownNodes
 from raftpi.transport.client_protocol import CommandRequest, DiscoverRequest
 from tests.unit.client.harness import MEMBERS, CallHarness, at, write
 
@@ -36,8 +36,14 @@ def test_a_sole_member_is_not_asked_in_every_call():
     assert CallHarness(write(), nodes=nodes).asked(DiscoverRequest) == []
 
 
-def test_several_members_cost_no_questions():
+def test_several_members_are_not_asked_as_often():
     assert later_call(knowing(2)).asked(DiscoverRequest) == []
+
+
+def test_the_node_in_use_is_asked_once_in_each_period():
+    nodes = knowing(3)
+    times_us = [1, REFRESH_PERIOD_US, REFRESH_PERIOD_US + 1, 2 * REFRESH_PERIOD_US]
+    assert [nodes.take_due(now_us, at(2)) for now_us in times_us] == [[], [], [at(2)], []]
 
 
 def test_a_new_connection_knows_the_members_that_another_has_learned():
