@@ -3,6 +3,7 @@
 import asyncio
 import json
 import signal
+import socket
 import sys
 import time
 from types import SimpleNamespace
@@ -368,6 +369,25 @@ def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):
 
     asyncio.run(write_twice())
     assert home.keys() == {b"home/a": b"in time"}
+
+
+def test_a_removed_board_loses_its_topics_and_the_lock_names_the_board(home):
+    home.broker.start()
+    home.bridge()
+    leader = wait_until_whole(home.cluster)
+    removed = next(node for node in home.cluster.nodes if node.id != leader)
+    home.wait_for_topics({f"raftpi-cluster/role/{removed.name}": b"follower"})
+    assert [lock.value for lock in home.client.locks()] == [socket.gethostname().encode()]
+
+    def is_forgotten():
+        retained = home.broker.retained()
+        is_named = any(removed.name in topic for topic in retained)
+        return not is_named and retained["raftpi-cluster/health"] == b"ok"
+
+    home.client.change_members("remove", removed.id, force=True)
+    wait_until(is_forgotten, "the board has no topics although it runs", 60, poll_s=0.2)
+    home.cluster.kill(removed.id)
+    assert removed.id not in [one.id for one in home.client.survey(others_s=30)]
 
 
 @pytest.mark.soak
