@@ -373,7 +373,8 @@ class Client:
         `after`: None means that the watch has the changes from now on. 0 means that the first
         event has all existing keys. With the revision of an earlier event, the watch continues
         after it. If no node remembers the changes since then, the first event has all existing
-        keys: see `WatchEvent.is_reset`.
+        keys: see `WatchEvent.is_reset`. Unless it has `is_stale` too, it has every write that was
+        confirmed before.
         `exact`: take only the key that is equal to `prefix`.
 
         Without `after`, this raises Timeout, Unavailable and UsageError. While the watch is read,
@@ -568,7 +569,8 @@ class Client:
     ) -> builtins.list[NodeStatus | Offline]:
         """Return the status of every member, sorted by id; `Offline` for those that do not answer.
 
-        All members are asked at once. A member whose connection has failed is not waited for.
+        All members are asked at once. A member whose connection has failed is not waited for. A
+        board that a leader with a quorum no longer has is left out, unless it still answers.
 
         `timeout_s`: how many seconds the call may take; None means the client's own timeout.
         `silence_s`: how many seconds to wait for the first answer.
@@ -609,7 +611,8 @@ class Client:
     def members(self) -> builtins.list[Address]:
         """Return all members, sorted by id, with their names and endpoints.
 
-        In each `Address`, `endpoint` is for clients and `status` for the status feed.
+        In each `Address`, `endpoint` is for clients and `status` for the status feed. A board that
+        a leader with a quorum no longer has is left out.
 
         Raises Unavailable if no node answers, and UsageError.
         """

@@ -672,7 +672,7 @@ class _Observer:
             # The leaders in between have gone, and an unchanged one would bring no event.
             self._state.needs_state = True
             leader = self._unknown
-        elif event.locks or event.is_reset:
+        elif (event.locks or event.is_reset) and not event.is_stale:
             leader = _leader_in(event.locks)
         else:
             return

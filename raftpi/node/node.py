@@ -150,7 +150,7 @@ class Node:
         self._first_commit_index: int | None = None
         self.probe = LeaderProbe(self.raft.state, sends=sends_probes)
         self.applied_index = snapshot.index if snapshot is not None else 0
-        self.is_stopping = self._has_caught_up = self._is_unfit = False
+        self.is_stopping = self.has_caught_up = self._is_unfit = False
         self.refused_counts: dict[str, int] = {}
         self._applied_configuration = (
             (snapshot.configuration_index, snapshot.configuration) if snapshot is not None else None
@@ -380,8 +380,21 @@ class Node:
         self.watches.end(request)
         if self.watches.is_full:
             self.reject_as_overloaded(request, now_us)
-        elif not self._requests.reject_without_data(request, now_us):
+        elif self._requests.reject_without_data(request, now_us):
+            return
+        elif not self.has_caught_up and self._leads_to_state(watch):
+            # Libraries before 0.8.0 would give the last snapshot as the current state.
+            self._requests.reject_for_now(request, fixed_texts.NOT_LEADER, now_us)
+        else:
             self.watches.add(request, watch, wait_us, now_us, more_count)
+
+    def _leads_to_state(self, watch: Watch) -> bool:
+        """Return whether a client would read the whole state after an answer to this watch."""
+        if watch.after == 0:
+            return True
+        found = self.machine.changes_since(watch)
+        self.budget.spend(self.machine.take_cost())
+        return found is not None and found.is_reset
 
     def read_state(self, request: object, read: StateRead, now_us: int) -> None:
         """Answer with a packed `StatePage` once the wanted revision is applied.
@@ -628,10 +641,10 @@ class Node:
         state, applied = self.raft.state, self.applied_index
         leads = state.role is Role.LEADER
         first = 0 if leads else self._first_commit_index
-        if not self._has_caught_up and first is not None and applied >= first:
+        if not self.has_caught_up and first is not None and applied >= first:
             # A leader knows what is committed only after an entry of its term (paper 8).
-            self._has_caught_up = state.log.term_at(applied) == state.current_term
-        is_current = self._has_caught_up and (leads or not self._is_behind(now_us))
+            self.has_caught_up = state.log.term_at(applied) == state.current_term
+        is_current = self.has_caught_up and (leads or not self._is_behind(now_us))
         self.watches.set_behind(not is_current, now_us)
 
     def _is_behind(self, now_us: int) -> bool:
@@ -762,7 +775,7 @@ class Node:
             self._leases.commands_applied(self.machine, now_us)
         if self.machine.level != self._reported_level:
             self._level_changed()
-        if not self._has_caught_up:
+        if not self.has_caught_up:
             self._update_behind(now_us)
         self.watches.commands_applied(self.machine, self.applied_index, now_us)
 

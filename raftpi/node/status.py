@@ -65,6 +65,7 @@ def status_of(node: Node, *, name: str, now_us: int) -> NodeStatus:
         in_doubt=state.doubt_id != 0,
         reaches_leader=not node.probe.unheard_us,
         caught_up_us_ago=_caught_up_us_ago(node, now_us),
+        has_caught_up=node.has_caught_up,
     )
 
 

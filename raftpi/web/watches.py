@@ -2,25 +2,26 @@
 
 Requests that wait for the same changes share one watch of the cluster, and the text of its events.
 So a hundred open streams cost the nodes as much as one. A stream that is slower than the others
-gets a watch of its own, which continues where the stream has stopped.
+gets a watch of its own, which continues where the stream has stopped. A state is shared only by
+requests that had arrived when its read began.
 """
 
 import asyncio
 import json
 from collections.abc import AsyncIterator, Coroutine, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from raftpi.client import AsyncClient
-from raftpi.client.core.watch_calls import WatchEvent, WatchState
+from raftpi.client.core.watch_calls import Freshness, WatchEvent, WatchState
 from raftpi.client.watches import AsyncWatch
 from raftpi.coordination import KeyChange, LockState, Watch
-from raftpi.errors import RaftpiError, Timeout, Unavailable
+from raftpi.errors import RaftpiError, Unavailable
 from raftpi.formats.json_documents import Document, change_document
 from raftpi.web.large_bodies import SMALL_BYTES, ByteBudget
 
@@ -48,30 +49,36 @@ class Changes:
     """What a watch has reported, for all requests that have waited for it.
 
     There are no changes up to `revision` but these. `is_stale`: the cluster has no majority, so
-    there may be newer ones.
+    there may be newer ones. `revision_read_count` is that of `WatchState`.
     """
 
     events: tuple[WatchEvent, ...]
     revision: int
     is_stale: bool
+    revision_read_count: int = 0
+
+    @property
+    def has_current_state(self) -> bool:
+        """Whether one of the events gives the whole state as current."""
+        return any(event.is_reset and not event.is_stale for event in self.events)
 
     @cached_property
     def text(self) -> bytes:
-        """The server-sent events. The last one has the id `revision`."""
-        events = [
-            server_sent_event(
-                "reset" if event.is_reset else "change",
-                {
-                    "revision": event.revision,
-                    "changes": [change_document(change) for change in event.changes],
-                },
-                event.revision,
-            )
-            for event in self.events
-        ]
+        """The server-sent events. The last id among them is `revision`."""
+        events = [_event_text(event) for event in self.events]
         if not self.events or self.events[-1].revision < self.revision:
             events.append(_position_event(self.revision))
         return b"".join(events)
+
+
+def _event_text(event: WatchEvent) -> bytes:
+    document: Document = {
+        "revision": event.revision,
+        "changes": [change_document(change) for change in event.changes],
+    }
+    if event.is_stale:  # without an id, so that a browser that connects again gets a current state
+        return server_sent_event("reset", {**document, "stale": True})
+    return server_sent_event("reset" if event.is_reset else "change", document, event.revision)
 
 
 def server_sent_event(name: str, document: Document, revision: int = 0) -> bytes:
@@ -90,17 +97,27 @@ def _position_event(revision: int) -> bytes:
     return server_sent_event("position", {"revision": revision, "changes": []}, revision)
 
 
+class _Position(NamedTuple):
+    """Where a watch is, and whether the last thing that it said of the majority was "stale"."""
+
+    wanted: Watch
+    is_stale: bool
+
+
 class _SharedWatch:
     """One watch of the cluster, and the task that waits for its next changes."""
 
-    def __init__(self, client: AsyncClient, wanted: Watch) -> None:
+    def __init__(self, client: AsyncClient, position: _Position) -> None:
+        wanted = position.wanted
         self.state = WatchState(
             locks=wanted.locks, prefix=wanted.prefix, exact=wanted.exact, after=wanted.after
         )
+        if position.is_stale:
+            self.state.freshness = Freshness.STALE
         # A single value may always be sent, as in other responses.
         self.state.state_limit_bytes = 0 if wanted.exact else STATE_BYTES
         self.source = AsyncWatch(client, self.state)
-        self.wanted = wanted
+        self.position = position
         self.task: asyncio.Task[Changes] | None = None
         self.waiting_count = 0
 
@@ -108,13 +125,13 @@ class _SharedWatch:
 class SharedWatches:
     """The watches of all requests.
 
-    Invariant: the watch at `_watches[wanted]` has reported all changes up to `wanted.after`, and
-    none after it.
+    Invariant: the watch at `_watches[position]` has reported all changes up to
+    `position.wanted.after`, and none after it.
     """
 
     def __init__(self, client: AsyncClient) -> None:
         self._client = client
-        self._watches: dict[Watch, _SharedWatch] = {}
+        self._watches: dict[_Position, _SharedWatch] = {}
         self._is_closed = False
         self.request_count = 0
 
@@ -150,56 +167,76 @@ class SharedWatches:
         If `wanted.after` is 0, or the history after it is gone, the first event is the state.
         Raises Refused if that is too large, and Unavailable while the gateway stops.
         """
-        watch = self._watches.get(wanted) or self._open(wanted)
-        if is_stale and not watch.state.is_stale:
-            return Changes((), wanted.after, is_stale=False)
-        # A watch advances only while a request waits for it, so its `is_stale` may be old.
-        limit_s = RECHECK_S if watch.state.is_stale and not is_stale else None
+        while True:
+            watch = self._find(wanted, is_stale=is_stale)
+            earlier_count = watch.state.revision_read_count
+            changes = await self._join(watch, is_stale=is_stale)
+            if self._is_closed:
+                raise Unavailable("the gateway stops")
+            # A read that was under way may lack a write. Those who came too late share the next.
+            if not changes.has_current_state or changes.revision_read_count > earlier_count:
+                return changes
+
+    def _find(self, wanted: Watch, *, is_stale: bool) -> _SharedWatch:
+        """Return the watch for a request."""
+        position = _Position(wanted, is_stale)
+        watch = self._watches.get(position)
+        # A stale one knows sooner that there is no majority. Only a new one waits for an election.
+        if watch is None and wanted.after:
+            watch = self._watches.get(_Position(wanted, is_stale=True))
+        return watch or self._open(position)
+
+    async def _join(self, watch: _SharedWatch, *, is_stale: bool) -> Changes:
+        """Wait for the next changes of a watch, which advances only while a request does so."""
+        position = watch.position
         if watch.task is None or watch.task.done():
             watch.task = asyncio.create_task(self._advance(watch))
+        task = watch.task
         watch.waiting_count += 1
         try:
-            changes = await asyncio.wait_for(asyncio.shield(watch.task), limit_s)
-        except TimeoutError:
-            changes = Changes((), wanted.after, watch.state.is_stale)
+            if position.is_stale and not is_stale:  # that may be over
+                await asyncio.wait([task], timeout=RECHECK_S)
+                if not task.done() and not watch.state.endpoint:
+                    return Changes((), position.wanted.after, is_stale=True)
+            return await asyncio.shield(task)
         finally:
             watch.waiting_count -= 1
             if not watch.waiting_count and watch.task is not None:
                 watch.task.cancel()
                 watch.task = None
-        if self._is_closed:
-            raise Unavailable("the gateway stops")
-        return changes
+                if not watch.position.wanted.after:  # the next request has its own time to wait
+                    self._forget(watch)
 
-    def _open(self, wanted: Watch) -> _SharedWatch:
+    def _open(self, position: _Position) -> _SharedWatch:
         """Add a watch, and forget the one that was used least recently if there are too many."""
         if self._is_closed:
             raise Unavailable("the gateway stops")
         if len(self._watches) >= KEPT_COUNT:
             idle = (one for one, watch in self._watches.items() if not watch.waiting_count)
-            self._watches.pop(next(idle, wanted), None)
-        watch = self._watches[wanted] = _SharedWatch(self._client, wanted)
+            self._watches.pop(next(idle, position), None)
+        watch = self._watches[position] = _SharedWatch(self._client, position)
         return watch
+
+    def _forget(self, watch: _SharedWatch) -> None:
+        if self._watches.get(watch.position) is watch:
+            del self._watches[watch.position]
 
     async def _advance(self, watch: _SharedWatch) -> Changes:
         state = watch.state
-        if state.after == 0:
-            # The state must have all writes that were confirmed before the request. Without a
-            # leader, it is stale anyway.
-            with suppress(Timeout, Unavailable):
-                state.after = await self.current_revision()
         event = await watch.source.wait(WAIT_S)
         events = () if event is None else (event, *state.events)
         state.events.clear()
-        if self._watches.get(watch.wanted) is watch:
-            del self._watches[watch.wanted]
+        self._forget(watch)
+        wanted = watch.position.wanted
         if not state.needs_state:  # otherwise the changes up to its position are still missing
-            watch.wanted = replace(watch.wanted, after=state.position())
-        self._watches.setdefault(watch.wanted, watch)
+            wanted = replace(wanted, after=state.position())
+        watch.position = _Position(wanted, state.is_stale)
+        self._watches.setdefault(watch.position, watch)
         return Changes(
             tuple(one for one in events if one.changes or one.locks or one.is_reset),
-            watch.wanted.after,
+            wanted.after,
             state.is_stale,
+            state.revision_read_count,
         )
 
     # --- requests ---------------------------------------------------------------------------
@@ -212,22 +249,25 @@ class SharedWatches:
         After 0, or a revision that is not in the cluster's history, return it at once, unless it
         has just that revision. A missing one has the value None or the token 0. If there is no
         change in `wait_s`, return None. The next call can continue after the revision. Raises
-        Unavailable if the cluster has no majority.
+        Unavailable if the cluster has no majority, or after 0 if none answers in `wait_s`.
         """
         after = wanted.after
         try:
             async with asyncio.timeout(wait_s):
                 while True:
                     changes = await self.next_changes(wanted)
-                    if changes.is_stale:
-                        raise Unavailable("the cluster has no majority, so its state is not known")
-                    found = [one for event in changes.events for one in _items(event, wanted)]
+                    events = [event for event in changes.events if not event.is_stale]
+                    found = [one for event in events for one in _items(event, wanted)]
                     # Only a reset has lower revisions. They do not show that the client knows the
                     # value: a restore may have brought it back.
                     if found and found[-1].revision != after:
                         return found[-1], changes.revision
+                    if changes.is_stale:
+                        raise Unavailable("the cluster has no majority, so its state is not known")
                     wanted = replace(wanted, after=changes.revision)
         except TimeoutError:
+            if not wanted.after:
+                raise Unavailable("no majority has answered, so the state is not known") from None
             return None, wanted.after
 
     async def stream(self, wanted: Watch) -> AsyncIterator[bytes]:
@@ -245,10 +285,12 @@ class SharedWatches:
                 yield f"retry: {REFUSED_RETRY_MS}\n".encode()
                 yield server_sent_event("refused", {"detail": str(error)})
                 return
-            if changes.is_stale != is_stale:
-                is_stale = changes.is_stale
-                yield server_sent_event("stale", {"stale": is_stale})
+            if changes.is_stale and not is_stale:
+                yield server_sent_event("stale", {"stale": True})
             yield changes.text if changes.events or changes.revision != wanted.after else b":\n\n"
+            if is_stale and not changes.is_stale:
+                yield server_sent_event("stale", {"stale": False})
+            is_stale = changes.is_stale
             wanted = replace(wanted, after=changes.revision)
 
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import zmq
 
+from raftpi.client.core.watch_calls import revision_call
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import (
     FEATURE_LEVEL,
@@ -62,7 +63,8 @@ TERM = 1
 class FakeCluster:
     """Nodes that share one state machine. `leader` is 0 if there is no leader.
 
-    The nodes in `stale` have no contact to a leader. Leases only end when `expire` is called.
+    The nodes in `stale` have no contact to a leader, and those in `just_started` never had any.
+    Leases only end when `expire` is called.
     """
 
     def __init__(self, count: int = 3, *, has_keys: bool = False) -> None:
@@ -72,6 +74,7 @@ class FakeCluster:
         self.machine.configure(b"")
         self.machine.apply_extended(1, TERM, pack_extended(None, RaiseLevel(level=FEATURE_LEVEL)))
         self.stale: set[int] = set()
+        self.just_started: set[int] = set()
         self.known_level = FEATURE_LEVEL
         self.index = 10
         self.leader = 1
@@ -284,7 +287,10 @@ class FakeNode:
                     )
                 )
             return self._done(request_id, pack_watched(page))
-        if cluster.leader != self.node_id:
+        # Real followers answer all queries. Tests of redirections need ones that refuse the others.
+        has_leader = cluster.leader and self.node_id not in cluster.stale
+        asks_revision = has_leader and request == revision_call().request(request_id)
+        if cluster.leader != self.node_id and not asks_revision:
             return NotLeaderReply(
                 request_id=request_id,
                 leader=cluster.leader,
@@ -340,4 +346,5 @@ class FakeNode:
             durable_index=self.cluster.index,
             level=self.cluster.machine.level,
             known_level=self.cluster.known_level,
+            has_caught_up=self.node_id not in self.cluster.just_started,
         )

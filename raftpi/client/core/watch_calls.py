@@ -3,15 +3,19 @@
 Any node serves a watch from what it has applied. The watch knows up to which revision it has seen
 everything, so another node can continue where the last one has stopped. The functions are calls as
 `caller.py` describes them. A watch that waits asks for a stream of replies: see `streams.py`.
+
+A node cannot tell that it lags. So before a watch gives a state as current, or ends a stale time,
+it makes a linearizable read, and waits for that revision: see "Watches" in docs/RAFT.md.
 """
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from enum import Enum, auto
 from itertools import groupby
 from operator import attrgetter
 
-from raftpi.client.core.caller import Caller, Steps
+from raftpi.client.core.caller import FOREVER_US, Caller, Steps
 from raftpi.client.core.debugging import debug
 from raftpi.client.core.known_nodes import MEMBERS_PERIOD_US
 from raftpi.client.core.retries import ReadCall, checked, refusal_of
@@ -36,6 +40,7 @@ from raftpi.transport.client_protocol import (
     DiscoverRequest,
     RejectedReply,
     Reply,
+    Request,
     StateRequest,
     StatusRequest,
     SuccessReply,
@@ -56,6 +61,10 @@ GIVEN_FIRST_US = 100_000
 PAUSE_US, MAX_PAUSE_US = 5_000, 500_000
 # The watch reports that it is stale if no node can serve it for this long.
 STALE_AFTER_US = 1_000_000
+# Programs expect the keys in the first event, so a new watch waits this long for an election.
+ELECTION_US = 5_000_000
+# A call with a timeout stops waiting for it this long before its end, to read the last known keys.
+LAST_KNOWN_US = 500_000
 
 
 @frozen_dataclass(kw_only=True)
@@ -66,9 +75,9 @@ class WatchEvent:
     `changes`: the keys that have changed. A deleted key has the value None.
     `locks`: the locks that have changed, for `watch_locks`.
     `is_reset`: the event has all keys with the prefix, as they are at `revision`. Forget all others
-    that you know.
-    `is_stale`: no node with a majority answers, so there may be newer changes. Another event
-    follows when this is over.
+    that you know. They are current, unless `is_stale` says that they are only the last known ones.
+    `is_stale`: no node with a majority answers, so there may be newer changes. When this is over,
+    the missed changes follow and then an event without any, or else a reset.
     """
 
     revision: int
@@ -76,6 +85,14 @@ class WatchEvent:
     locks: tuple[LockState, ...] = ()
     is_reset: bool = False
     is_stale: bool = False
+
+
+class Freshness(Enum):
+    """What the events of a watch have said about the majority."""
+
+    FOLLOWING = auto()
+    STALE = auto()  # the last event has `is_stale`
+    CATCHING_UP = auto()  # some of the missed changes have followed that event
 
 
 class WatchState:
@@ -90,6 +107,9 @@ class WatchState:
     leaves a state that is partly read in `read`.
 
     The replies in `stream` continue at `after`. Without `wants_stream`, each reply is asked for.
+
+    `current_revision` is the result of a linearizable read, or 0. The watch must reach it before it
+    gives the state or ends a stale time. `revision_read_count` is how many such reads have begun.
     """
 
     def __init__(
@@ -115,7 +135,11 @@ class WatchState:
         self.searched_after = -1  # for which revision this node was found
         self.answered_us = 0
         self.failing_since_us = 0
-        self.is_stale = False
+        self.freshness = Freshness.FOLLOWING
+        self.current_revision = 0
+        self.revision_read_count = 0
+        self.waits_for_election = True  # until the first event
+        self.wants_last_known = True
         self.has_begun = False
         self.is_closed = False
         self.wake: Callable[[], None] = _do_nothing
@@ -132,6 +156,29 @@ class WatchState:
             wait_ms=wait_us // 1000,
             lease=self.lease,
         )
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether a stale time has begun, and the event that ends it is not made yet."""
+        return self.freshness is not Freshness.FOLLOWING
+
+    @property
+    def needs_revision(self) -> bool:
+        """Whether the watch cannot go on without a linearizable read."""
+        return (self.needs_state or self.is_stale) and not self.current_revision
+
+    def add_mark(self, event: WatchEvent) -> None:
+        """Add a reset, or an event that begins or ends a stale time."""
+        self.events.append(event)
+        self.after = event.revision
+        self.freshness = Freshness.STALE if event.is_stale else Freshness.FOLLOWING
+        self.current_revision = 0
+        self.waits_for_election = False
+
+    def leave_node(self) -> None:
+        """Let the watch search again. The next node may be of a cluster with other revisions."""
+        self.endpoint = ""
+        self.current_revision = 0
 
     def is_over(self) -> bool:
         """Return whether the watch was closed."""
@@ -192,13 +239,15 @@ def next_event(
             yield end_us
         state.wake = caller.wake
         while not state.events and _goes_on(caller, state, until_us):
-            is_searching = not state.endpoint
+            is_searching = not state.endpoint or state.needs_revision
             if is_searching or state.needs_state:
                 state.end_stream()
             if is_searching:
                 yield from _find_node(caller, state, end_us, until_us)
             elif state.needs_state:
                 yield from _read_state(caller, state, until_us)
+            elif state.is_stale:
+                yield from _catch_up(caller, state, until_us)
             elif (stream := state.stream) and stream.serves(caller.streams, end_us):
                 yield from _read_stream(caller, state, stream, until_us)
                 continue  # its replies may be old, so they do not count as asking a node
@@ -225,12 +274,16 @@ def read_locks(
     """
     until_us = caller.now_us() + timeout_us
     state = WatchState(locks=True, prefix=prefix, exact=exact, after=0)
-    state.after = yield from current_revision(caller, timeout_us)
+    state.waits_for_election = False
+    state.wants_last_known = False
+    # Unlike the watch's own read, this one raises an error that says why there is no majority.
+    state.current_revision = yield from current_revision(caller, timeout_us)
+    state.after = state.current_revision
     while True:
         event = yield from next_event(caller, state, max(0, until_us - caller.now_us()))
         if event is None or (fail_fast and event.is_stale):
             raise Timeout("no node could answer in time (a read, so nothing changed)")
-        # Earlier events only say that the nodes have stopped answering, or answer again.
+        # An earlier event only says that the nodes have stopped answering.
         if event.is_reset:
             return list(event.locks)
 
@@ -326,20 +379,31 @@ def _follow(caller: Caller, state: WatchState, wait_us: int, until_us: int) -> S
         _take(state, watched)
 
 
+def _catch_up(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
+    """Receive changes that a stale watch has missed. After the last ones, end the stale time."""
+    yield from _follow(caller, state, 0, until_us)
+    if state.events:
+        state.freshness = Freshness.CATCHING_UP
+    if not state.needs_revision and state.position() >= state.current_revision:
+        state.add_mark(WatchEvent(revision=state.position()))
+
+
 def _take(state: WatchState, watched: Watched) -> None:
     """Continue with an answer that begins at the position of the watch."""
     if watched.is_reset and state.searched_after == state.position():
         # It gets no further until it has the state. Only a new cluster has a lower revision.
         state.needs_state, state.after = True, min(state.position(), watched.revision)
+        state.leave_node()
     elif watched.is_reset:  # perhaps another node knows the changes
-        state.endpoint = ""
+        state.leave_node()
     elif watched.revision >= state.position():
         state.events += _events(watched)
         state.after = watched.revision
+        state.waits_for_election = False
     else:  # it is behind
-        state.endpoint = ""
+        state.leave_node()
     if watched.is_stale:
-        state.endpoint = ""
+        state.leave_node()
 
 
 def _events(watched: Watched) -> list[WatchEvent]:
@@ -359,7 +423,7 @@ def _events(watched: Watched) -> list[WatchEvent]:
 
 def _read_state(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
     """Read a further part of all keys or locks. After the last one, the next event has them."""
-    read = state.read = state.read or _StateRead(state.position())
+    read = state.read = state.read or _StateRead(max(state.position(), state.current_revision))
     try:
         can_go_on = yield from read.go_on(caller, state, until_us)
     except Refused:
@@ -368,8 +432,8 @@ def _read_state(caller: Caller, state: WatchState, until_us: int) -> Steps[None]
     if not can_go_on:
         state.read = None  # the next turn begins again
     elif read.is_complete:
-        state.events.append(read.event())
-        state.after, state.needs_state, state.read = read.revision, False, None
+        state.add_mark(read.event())
+        state.needs_state, state.read = False, None
 
 
 class PagedRead:
@@ -497,7 +561,7 @@ def ask_page(
 def _ask(
     caller: Caller,
     state: WatchState,
-    request: WatchRequest | StateRequest,
+    request: Request,
     wait_us: int,
     until_us: int,
 ) -> Steps[SuccessReply | None]:
@@ -532,7 +596,7 @@ def _note_no_answer(caller: Caller, state: WatchState, until_us: int, *, is_lost
     if is_lost or now_us < until_us or is_silent:
         if is_lost or is_silent:
             debug("retries", "trying other nodes: %s does not serve a watch", state.endpoint)
-        state.endpoint = ""
+        state.leave_node()
 
 
 # --- the search for a node --------------------------------------------------------------------
@@ -541,37 +605,41 @@ def _note_no_answer(caller: Caller, state: WatchState, until_us: int, *, is_lost
 def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) -> Steps[None]:
     """Find a node that can serve the watch, or create the event that says that there is none.
 
-    Before that, the watch receives what a node without a quorum still knows. No further search
-    begins after `end_us`. Raises Refused if all nodes that answer run an older release.
+    Before that, the watch receives the changes that a node without a quorum still knows. No further
+    search begins after `end_us`. Raises Refused if all nodes that answer run an older release.
     """
-    state.failing_since_us = state.failing_since_us or caller.now_us()
+    began_us = caller.now_us()
+    state.failing_since_us = state.failing_since_us or began_us
+    state.endpoint = ""
     state.read = None  # the next node may not know the revision of its pages
+    has_answer = False
     pause_us = PAUSE_US
     while _goes_on(caller, state, until_us):
         search = _Search(caller, state)
         yield from search.run(until_us)
         state.searched_after = state.position()
-        if search.found:
-            state.endpoint, state.failing_since_us = search.found, 0
-            if state.is_stale:
-                state.is_stale = False
-                state.events.append(WatchEvent(revision=state.position()))
+        has_answer |= search.has_answer
+        stale_us = _stale_us(state, began_us, end_us, has_answer=has_answer)
+        state.endpoint = search.found
+        if state.endpoint and state.needs_revision:
+            yield from _read_revision(caller, state, stale_us, until_us)
+        if state.endpoint:
+            state.failing_since_us = 0
             return
         if state.has_begun and caller.nodes.are_all(caller.without_rights):
             raise PermissionDenied("no node accepts this key any more")
-        if search.newer and not state.is_stale:
+        if search.newer and not state.is_stale and not state.needs_state:
             state.endpoint = search.newer
-            yield from _take_what_is_known(caller, state, until_us)
-            state.endpoint = ""
+            yield from _follow(caller, state, 0, until_us)
+            state.leave_node()
             if state.events:
                 return
-        if not state.is_stale and caller.now_us() >= state.failing_since_us + STALE_AFTER_US:
+        if caller.now_us() >= stale_us:
             if not state.has_begun:
                 yield from search.refuse_older_releases(until_us)
-            state.is_stale = True
-            state.events.append(WatchEvent(revision=state.position(), is_stale=True))
+            yield from _become_stale(caller, state, search.found or search.newer, until_us)
             return
-        resume_us = min(end_us, caller.now_us() + pause_us)
+        resume_us = min(end_us, stale_us, caller.now_us() + pause_us)
         while _goes_on(caller, state, resume_us):
             yield resume_us
         if caller.now_us() >= end_us:
@@ -579,23 +647,72 @@ def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) ->
         pause_us = min(2 * pause_us, MAX_PAUSE_US)
 
 
-def _take_what_is_known(caller: Caller, state: WatchState, until_us: int) -> Steps[None]:
-    """Receive the changes or the whole state from a node that will not serve the watch."""
-    if not state.needs_state:
-        yield from _follow(caller, state, 0, until_us)
-        return
-    yield from _read_state(caller, state, until_us)
-    while state.read is not None and _goes_on(caller, state, until_us):
-        yield from _read_state(caller, state, until_us)
-    state.read = None
+def _stale_us(state: WatchState, began_us: int, end_us: int, *, has_answer: bool) -> int:
+    """Return when a search from `began_us` to `end_us` reports that there is no majority.
+
+    `has_answer`: a node runs, so an election may be under way.
+    """
+    if state.freshness is Freshness.STALE:
+        return FOREVER_US
+    earliest_us = state.failing_since_us + STALE_AFTER_US
+    if not (state.needs_state and state.waits_for_election and has_answer):
+        return earliest_us
+    latest_us = state.failing_since_us + ELECTION_US
+    if end_us - began_us > STALE_AFTER_US:  # a program that waits so long expects an event
+        latest_us = min(latest_us, end_us - LAST_KNOWN_US)
+    return max(earliest_us, latest_us)
+
+
+def _read_revision(caller: Caller, state: WatchState, stale_us: int, until_us: int) -> Steps[None]:
+    """Set `current_revision` by a linearizable read on the node of the watch, or leave that node.
+
+    The leader is not asked, because the client may reach only this node.
+    """
+    state.revision_read_count += 1
+    until_us = min(until_us, max(stale_us, caller.now_us() + SEARCH_US))
+    reply = yield from _ask(caller, state, revision_call().request(0), state.wait_us, until_us)
+    if reply is None:
+        state.leave_node()
+    else:
+        state.current_revision = reply.index
+
+
+def _become_stale(caller: Caller, state: WatchState, endpoint: str, until_us: int) -> Steps[None]:
+    """Add the stale event. If the state is needed, it has what the node at `endpoint` knows.
+
+    The watch still needs the state then, so a program that skips this event misses nothing.
+    """
+    event = None
+    state.leave_node()
+    if endpoint and state.needs_state and state.wants_last_known:
+        state.endpoint = endpoint
+        event = yield from _read_last_known(caller, state, until_us)
+        state.leave_node()
+    state.add_mark(replace(event or WatchEvent(revision=state.position()), is_stale=True))
+
+
+def _read_last_known(caller: Caller, state: WatchState, until_us: int) -> Steps[WatchEvent | None]:
+    """Return the state of the watch's node, or None if it has not been current since its start."""
+    reply = yield from _ask(caller, state, StatusRequest(request_id=0), 0, until_us)
+    if reply is None:
+        return None
+    status = unpack_status(reply.body)
+    # Nodes before 0.8.0 send only the second field, which is unknown on a former leader.
+    if not status.has_caught_up and status.caught_up_us_ago < 0:
+        return None
+    read = _StateRead(max(state.position(), status.applied_index))
+    while _goes_on(caller, state, until_us) and (yield from read.go_on(caller, state, until_us)):
+        if read.is_complete:
+            return read.event()
+    return None
 
 
 class _Search:
     """Asks the nodes once how far they are.
 
     `found` is the endpoint of a node that can serve the watch: one that knows all changes, or if
-    there is none, one that knows the state. `newer` has no quorum, but knows more than the watch.
-    Both may be "".
+    there is none, one that knows the state. `newer` has no quorum, but knows more than the watch,
+    and most of all such nodes. Both may be "". `has_answer`: a node that knows watches has replied.
     """
 
     def __init__(self, caller: Caller, state: WatchState) -> None:
@@ -604,10 +721,11 @@ class _Search:
         self._asked: set[str] = set()
         self._waiting: dict[int, str] = {}
         self._discovered: set[str] = set()
-        self._has_answer = False
+        self._newer_revision = 0
         self._knows_state = ""
         self.found = ""
         self.newer = ""
+        self.has_answer = False
 
     def run(self, until_us: int) -> Steps[None]:
         """Ask the nodes that were given to the client, then all others."""
@@ -634,7 +752,7 @@ class _Search:
         A later one may also leave the probe waiting, for example as a leader without a quorum.
         """
         caller = self._caller
-        suspects = [] if self._has_answer else sorted(self._discovered & {*self._waiting.values()})
+        suspects = [] if self.has_answer else sorted(self._discovered & {*self._waiting.values()})
         until_us = min(until_us, caller.extended_us(suspects, caller.now_us() + SEARCH_US))
         asked: set[int] = set()
         for endpoint in suspects:
@@ -679,16 +797,22 @@ class _Search:
         elif isinstance(reply, DiscoverReply):
             self._caller.nodes.learn(endpoint, reply)
             self._discovered.add(endpoint)
-        elif self._waiting.pop(reply.request_id, None) and isinstance(reply, SuccessReply):
-            self._has_answer = True
-            state, watched = self._state, unpack_watched(reply.body)
-            if watched.is_reset and state.needs_state:  # a new cluster has lower revisions
-                state.after = min(state.position(), watched.revision)
-            is_usable = watched.is_reset or watched.revision >= state.position()
-            if is_usable and not watched.is_stale:
-                if watched.is_reset and not state.needs_state:
-                    self._knows_state = endpoint
-                else:
-                    self.found = self.found or endpoint
-            elif is_usable and (state.needs_state or watched.revision > state.position()):
-                self.newer = endpoint
+        elif self._waiting.pop(reply.request_id, None):
+            self.has_answer = True
+            if isinstance(reply, SuccessReply):
+                self._judge(endpoint, unpack_watched(reply.body))
+
+    def _judge(self, endpoint: str, watched: Watched) -> None:
+        state = self._state
+        if watched.is_reset and state.needs_state:  # a new cluster has lower revisions
+            state.after = min(state.position(), watched.revision)
+        is_usable = watched.is_reset or watched.revision >= state.position()
+        is_news = state.needs_state or watched.revision > state.position()
+        if is_usable and not watched.is_stale:
+            if watched.is_reset and not state.needs_state:
+                self._knows_state = endpoint
+            else:
+                self.found = self.found or endpoint
+        elif is_usable and is_news and watched.revision >= self._newer_revision:
+            self.newer = endpoint
+            self._newer_revision = watched.revision

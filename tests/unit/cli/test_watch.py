@@ -82,6 +82,20 @@ def test_a_lost_majority_and_its_end_are_told(client: FakeClient, run: Run) -> N
     )
 
 
+def test_no_change_is_said_to_be_missing_before_all_have_come(client: FakeClient, run: Run) -> None:
+    client.events = [event(56, is_stale=True), event(57, PUT)]
+    assert "a majority is back" not in run("watch")[2]
+
+
+def test_a_program_does_not_run_for_the_last_known_keys(
+    client: FakeClient, run: Run, tmp_path: Path
+) -> None:
+    client.events = [event(57, PUT, is_reset=True, is_stale=True), event(60, is_reset=True)]
+    log = tmp_path / "log"
+    run("watch", "--after", "0", "--exec", f"echo $RAFTPI_CHANGED_REVISION >> {log}")
+    assert log.read_text() == "60\n"
+
+
 def test_a_program_runs_for_each_change_and_its_failure_is_told(
     client: FakeClient, run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

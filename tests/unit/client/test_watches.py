@@ -411,3 +411,16 @@ def test_a_write_that_a_watch_would_miss_is_not_sent(cluster: FakeCluster) -> No
     cluster.nodes[1].script = lambda _, asked: SILENCE if isinstance(asked, QueryRequest) else None
     asyncio.run(scenario())
     assert cluster.applied == []
+
+
+@pytest.mark.parametrize(("just_started", "values"), [(set(), ["v"]), ({1, 2, 3}, [])])
+def test_nodes_that_serve_a_watch_after_their_start_give_no_last_known_keys(
+    cluster: FakeCluster, client: Client, just_started: set[int], values: list[str]
+) -> None:
+    """Nodes before 0.8.0 do that."""
+    cluster.put(b"k", b"v")
+    cluster.stale = {1, 2, 3}
+    cluster.leader = 0
+    cluster.just_started = just_started
+    event = client.watch("k", after=0).wait(1.6)
+    assert (event.is_stale, [change.text for change in event.changes]) == (True, values)

@@ -11,7 +11,7 @@ from starlette.testclient import TestClient
 from starlette.types import Message
 
 from raftpi.command import Delete, Put
-from raftpi.coordination import ExpireLeases, Lock, Transaction
+from raftpi.coordination import ExpireLeases, Lock, Transaction, Watch
 from raftpi.errors import RaftpiError, Refused
 from raftpi.kv.history import HISTORY_COUNT
 from raftpi.web import live_data, watches
@@ -203,6 +203,9 @@ def test_the_position_does_not_move_before_the_state_was_sent(cluster):
         client.write(Put(key=b"a", value=b"1"))
         stream = Caller(app, "/v1/watch?after=0")
         await settle()
+        client.is_stale = False
+        client._wake_watches()
+        await settle()
         assert stream.body.index(b"event: reset") < stream.body.index(b'data: {"revision')
 
     run(cluster, scenario)
@@ -350,7 +353,63 @@ def test_a_stream_says_when_the_cluster_has_no_majority(cluster, monkeypatch):
         client.write(Put(key=b"a", value=b"1"))
         await settle()
         for one in (stream, joins_later):
-            assert [name for name, _ in one.take()] == ["stale", "change"]
+            assert [name for name, _ in one.take()] == ["change", "stale"]
+
+    run(cluster, scenario)
+
+
+def test_a_stale_stream_gets_its_missed_changes_before_the_end_also_beside_another(cluster):
+    async def scenario(app, client):
+        shared = app.state.watches
+        wanted = Watch(locks=False, prefix=b"", exact=False, after=10)
+        other = Caller(app, "/v1/watch?after=10")
+        await settle()
+        client.is_stale = True  # but the other stream has not noticed yet
+        waiting = asyncio.create_task(shared.next_changes(wanted, is_stale=True))
+        await settle()
+        assert not waiting.done()
+        client.is_stale = False
+        revision = client.write(Put(key=b"a", value=b"1")).index
+        changes = await waiting
+        assert (changes.is_stale, changes.revision, len(changes.events)) == (False, revision, 1)
+        other.disconnect()
+
+    run(cluster, scenario)
+
+
+@pytest.mark.parametrize("after", [0, 5], ids=["a new watch", "older than the history"])
+def test_requests_share_only_a_state_whose_read_began_after_they_arrived(cluster, after):
+    async def scenario(app, client):
+        client.write(Put(key=b"a", value=b"old"))
+        forget_history(client)
+        is_delivered = asyncio.Event()
+        ask = client._pool.run
+
+        async def answer_late(*arguments):
+            event = await ask(*arguments)
+            await is_delivered.wait()
+            return event
+
+        client._pool.run = answer_late
+        first = Caller(app, f"/v1/kv/a?after={after}")
+        await settle()
+        client.write(Put(key=b"a", value=b"new"))
+        later = [Caller(app, f"/v1/kv/a?after={after}") for _ in range(30)]
+        await settle()
+        is_delivered.set()
+        await asyncio.gather(*(one.request for one in [first, *later]))
+        assert (first.body, {one.body for one in later}) == (b"old", {b"new"})
+        assert client.watch_count == 2
+
+    run(cluster, scenario)
+
+
+def test_a_long_poll_after_0_that_gets_no_state_in_time_is_refused(cluster, monkeypatch):
+    async def scenario(app, client):
+        monkeypatch.setattr(client, "_advance", lambda state: None)
+        poll = Caller(app, "/v1/kv/a?after=0&wait=1s")
+        await poll.request
+        assert poll.status == 503
 
     run(cluster, scenario)
 

@@ -34,9 +34,6 @@ def test_a_watch_that_is_cut_off_before_it_has_read_the_state_names_no_later_rev
     machine.start()
     caller = VirtualCaller(machine, CutOffAtState())
     caller.start(program())
-    assert cluster.run_until(lambda: len(events) == 3)
-    assert events[:2] == [
-        WatchEvent(revision=revisions[0], is_stale=True),
-        WatchEvent(revision=revisions[0]),
-    ]
-    assert (events[2].is_reset, events[2].revision) == (True, revisions[-1])
+    assert cluster.run_until(lambda: len(events) == 2)
+    assert events[0] == WatchEvent(revision=revisions[0], is_stale=True)
+    assert (events[1].is_reset, events[1].revision) == (True, revisions[-1])

@@ -1,0 +1,125 @@
+"""What a watch gives as current is current, with production nodes on virtual time."""
+
+import pytest
+
+from raftpi.client.core import watch_calls
+from raftpi.client.core.watch_calls import ELECTION_US, WatchEvent, WatchState
+from raftpi.command import Put
+from raftpi.coordination import FEATURE_LEVEL
+from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
+from raftpi.verification.sim.client_network import TrafficObserver
+from raftpi.verification.sim.cluster import VirtualCluster
+from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
+from tests.unit.node.cluster import followers
+from tests.unit.node.coordination import Session
+
+SECOND_US = 1_000_000
+
+
+class Program:
+    """Reads one watch again and again. `events` has None for each call without an event."""
+
+    def __init__(self, cluster, *, after=0, timeout_us=None):
+        self.events = []
+        self.machine = ClientMachine(cluster, DriftingClock(), SeededRandom("client"), loss=0)
+        self.machine.start()
+        self._cluster = cluster
+        self._caller = VirtualCaller(self.machine, TrafficObserver())
+        state = WatchState(locks=False, prefix=b"", exact=False, after=after)
+        state.least_us = 10 * SECOND_US
+        self._caller.start(self._read(state, timeout_us))
+
+    def _read(self, state, timeout_us):
+        while True:
+            call = watch_calls.next_event(self._caller, state, timeout_us)
+            self.events.append((yield from self._caller.call(call)))
+
+    def take(self):
+        assert self._cluster.run_until(lambda: bool(self.events), 20 * SECOND_US)
+        return self.events.pop(0)
+
+
+@pytest.fixture
+def cluster():
+    """A cluster whose snapshots have the valve open. It is closed."""
+    cluster = VirtualCluster(3, seed=3, feature_level=FEATURE_LEVEL, snapshot_entry_count=50)
+    cluster.elect()
+    cluster.run_for_us(200_000)
+    session = Session(cluster)
+    for _ in range(70):
+        session.ask(Put(key=b"valve", value=b"open"))
+    session.ask(Put(key=b"valve", value=b"closed"))
+    cluster.run_for_us(200_000)
+    return cluster
+
+
+def summary(event):
+    return event.is_reset, event.is_stale, [change.text for change in event.changes]
+
+
+def split(cluster):
+    for node_id in cluster.boards:
+        cluster.isolate(node_id)
+    cluster.run_for_us(SECOND_US)
+
+
+@pytest.mark.parametrize("timeout_us", [None, 5 * SECOND_US, SECOND_US // 5])
+def test_a_new_watch_waits_through_an_election(cluster, timeout_us):
+    split(cluster)
+    program = Program(cluster, timeout_us=timeout_us)
+    cluster.run_for_us(3 * SECOND_US)
+    cluster.heal()
+    while (event := program.take()) is None:
+        pass
+    assert summary(event) == (True, False, ["closed"])
+
+
+@pytest.mark.parametrize("timeout_us", [None, 5 * SECOND_US, 2 * SECOND_US])
+def test_without_a_majority_the_last_known_keys_come_once_and_marked(cluster, timeout_us):
+    split(cluster)
+    began_us = cluster.now_us
+    program = Program(cluster, timeout_us=timeout_us)
+    assert summary(program.take()) == (True, True, ["closed"])
+    assert cluster.now_us - began_us < (timeout_us or ELECTION_US + SECOND_US)
+    cluster.run_for_us(10 * SECOND_US)
+    assert not any(program.events)
+    cluster.heal()
+    while (event := program.take()) is None:
+        pass
+    assert summary(event) == (True, False, ["closed"])
+
+
+@pytest.mark.parametrize("after", [0, 5], ids=["a new watch", "older than the history"])
+def test_a_node_that_has_started_alone_gives_no_keys(cluster, after):
+    for node_id in cluster.boards:
+        cluster.crash(node_id)
+    cluster.start(1)
+    program = Program(cluster, after=after, timeout_us=5 * SECOND_US)
+    assert program.take() == WatchEvent(revision=after, is_stale=True)
+    cluster.start(2)
+    assert summary(program.take()) == (True, False, ["closed"])
+
+
+@pytest.mark.parametrize("missed", [[], ["1", "2"]])
+def test_a_stale_time_ends_after_the_missed_changes(cluster, missed):
+    program = Program(cluster)
+    program.take()
+    program.machine.link.is_cut_off = True
+    assert summary(program.take()) == (False, True, [])
+    session = Session(cluster, 6)
+    for value in missed:
+        session.ask(Put(key=b"valve", value=value.encode()))
+    program.machine.link.repair()
+    for value in missed:
+        assert summary(program.take()) == (False, False, [value])
+    assert summary(program.take()) == (False, False, [])
+
+
+def test_a_follower_that_has_just_been_cut_off_gives_no_old_state(cluster):
+    for seed, node_id in enumerate(followers(cluster, cluster.leader())):
+        cluster.heal()
+        cluster.run_for_us(SECOND_US)
+        cluster.isolate(node_id)
+        Session(cluster, 10 + seed).ask(Put(key=b"valve", value=b"%d" % seed))
+        for program in [Program(cluster) for _ in range(3)]:
+            assert summary(program.take()) == (True, False, [str(seed)])
