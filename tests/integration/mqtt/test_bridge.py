@@ -6,7 +6,6 @@ import signal
 import socket
 import sys
 import time
-from types import SimpleNamespace
 
 import pytest
 
@@ -340,23 +339,6 @@ def test_the_pause_does_not_grow_with_restarts_of_the_broker(home):
         home.wait_until_topics_equal_keys()
         home.broker.program.kill()
     assert "trying again in 2 s" not in bridge.output()
-
-
-def test_the_state_of_a_node_that_is_behind_the_lock_is_not_published(home):
-    async def first_event():
-        async with AsyncClient(home.cluster.endpoints(), timeout_s=30) as client:
-            await client.put("home/a", "old")
-            # All nodes are behind this token until the next write.
-            lock = SimpleNamespace(token=(await client.get("home/a")).revision + 1)
-            bridge = Bridge(Settings(host="127.0.0.1", prefix="home/"), client, client, lock)
-            resets = (event async for event in bridge.current_events() if event.is_reset)
-            first = asyncio.ensure_future(anext(resets))
-            await asyncio.wait([first], timeout=0.5)
-            await client.put("home/a", "new")
-            return await first, lock.token
-
-    event, token = asyncio.run(first_event())
-    assert event.revision >= token
 
 
 def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):

@@ -4,22 +4,28 @@ import asyncio
 from contextlib import aclosing
 from types import SimpleNamespace
 
-from examples.mqtt.bridge import Bridge, Settings
+from examples.mqtt.bridge import Bridge, Settings, topic_of
 from raftpi.client import WatchEvent
+from raftpi.coordination import KeyChange
 
 
-def test_the_watch_begins_again_after_a_stale_reset():
-    async def events(is_stale):
-        yield WatchEvent(revision=7, changes=(), is_reset=True, is_stale=is_stale)
-        yield WatchEvent(revision=8, changes=())
+def test_only_the_current_reset_is_published():
+    settings = Settings(host="127.0.0.1", prefix="home/")
+    published = []
 
-    async def first_event():
-        watches = iter([events(is_stale=True), events(is_stale=False)])
-        client = SimpleNamespace(watch=lambda *_, **__: aclosing(next(watches)))
-        settings = Settings(host="127.0.0.1", prefix="home/")
-        bridge = Bridge(settings, client, client, SimpleNamespace(token=0))
-        async with aclosing(bridge.current_events()) as current:
-            return await anext(current)
+    async def events():
+        for revision, value, is_stale in (7, b"open", True), (8, b"closed", False):
+            change = KeyChange(key=b"home/valve", value=value, revision=revision)
+            yield WatchEvent(revision=revision, changes=(change,), is_reset=True, is_stale=is_stale)
 
-    event = asyncio.run(first_event())
-    assert (event.is_reset, event.is_stale) == (True, False)
+    async def retain(topic, payload):
+        published.append((topic, payload))
+
+    async def follow():
+        client = SimpleNamespace(watch=lambda *_, **__: aclosing(events()))
+        bridge = Bridge(settings, client, client, SimpleNamespace(check=lambda: None))
+        bridge.broker.retain = retain
+        await bridge.follow(SimpleNamespace(create_task=lambda work: work.close()))
+
+    asyncio.run(follow())
+    assert published == [(topic_of(settings.topic, b"home/valve"), b"closed")]
