@@ -8,13 +8,15 @@
 # micromamba, mamba or conda in PATH, but not root.
 set -eu
 
+version=3.15
 place=$(cd "$1" && pwd)/conda
-if [ -x "$place/bin/python" ]; then exit 0; fi
+if [ -x "$place/bin/python$version" ]; then exit 0; fi
 
 for tool in micromamba mamba conda; do
     command -v "$tool" >/dev/null 2>&1 || continue
-    echo "Installing Python 3.14 from conda-forge" >&2
-    if ! log=$("$tool" create -y -p "$place" --override-channels -c conda-forge python=3.14 2>&1); then
+    echo "Installing Python $version from conda-forge" >&2
+    rm -rf "$place" # it may have an earlier version
+    if ! log=$("$tool" create -y -p "$place" --override-channels -c conda-forge "python=$version" 2>&1); then
         printf '%s\n' "$log" | tail -n 5 >&2
         rm -rf "$place"
         exit 1

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     container:
       # Debian, because `make test` takes MicroPython from its packages.
       image: python:${{ matrix.python }}-bookworm
