@@ -15,7 +15,7 @@ for the daily copies of raftpi-backup.timer."""
 BACKUP_EXAMPLE = """\
 raftpi backup keys.jsonl.gz            compressed, because of the name
   raftpi backup /mnt/usb --keep 30
-  raftpi backup - | ssh nas 'cat > raftpi.jsonl'"""
+  raftpi backup - | less"""
 
 
 def add_backup(commands: Commands) -> None:
@@ -92,8 +92,8 @@ Print each key that starts with PREFIX as a line of JSON, as `raftpi import`
 reads it. Bytes that are no text are in key_base64 and value_base64. Keys with
 a time to live are left out."""
 EXPORT_EXAMPLE = """\
-raftpi export room/ > room.jsonl
-  sudo raftpi export --directory /var/lib/raftpi > keys.jsonl"""
+raftpi export room/ > room.new && mv room.new room.jsonl
+  sudo raftpi export --directory /var/lib/raftpi | less"""
 
 
 def add_export(commands: Commands) -> None:
