@@ -358,5 +358,5 @@ def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None
     sync_stream(sys.stdout.buffer)
     if prefix and not has_keys and sys.stdout.isatty():
         print_note(
-            f"no lasting key starts with {shown(prefix)}. To write a file: raftpi export > FILE"
+            f"no lasting key starts with {shown(prefix)}. To write a file: raftpi export > NEW_FILE"
         )

@@ -238,7 +238,9 @@ def test_export_prints_lines_that_import_reads(
 def test_a_file_name_as_the_prefix_gets_a_note_on_a_terminal(client, run, monkeypatch):
     assert run("export", "keys.jsonl") == (0, "", "")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    note = "raftpi: no lasting key starts with keys.jsonl. To write a file: raftpi export > FILE\n"
+    note = (
+        "raftpi: no lasting key starts with keys.jsonl. To write a file: raftpi export > NEW_FILE\n"
+    )
     assert run("export", "keys.jsonl") == (0, "", note)
     assert run("export", "room/")[2] == ""
 
