@@ -28,11 +28,11 @@ _PROBLEM_KINDS = {
 }
 _REMEDIES = {
     FindingKind.FAILS: (
-        "see `journalctl -u {name} -u raftpi-holder@{name}` there. Mend it, and run `make boards`. "
+        "see `journalctl -u {name} -u raftpi-holder@{name}` there. Fix it, and run `make boards`. "
         "Failures long after a start stay named for up to three hours"
     ),
     FindingKind.CHECK: (
-        "see `journalctl -u raftpi-holder@{name}` there. Mend the service, or its check in "
+        "see `journalctl -u raftpi-holder@{name}` there. Fix the service, or its check in "
         "raftpi_one_board, and run `make boards`"
     ),
     FindingKind.ADDRESS_CONFLICT: (
