@@ -4,12 +4,11 @@ The functions are calls as `caller.py` describes them.
 """
 
 from raftpi.client.core.caller import Caller, Steps
-from raftpi.client.core.lease_calls import leader_name, run_command
-from raftpi.client.core.retries import ReadCall
+from raftpi.client.core.lease_calls import run_command
+from raftpi.client.core.lease_queries import ask_lease
 from raftpi.client.locks import LeaseView
-from raftpi.coordination import DescribeLease, EndLease, LeaseState, NoLease, unpack_lease_state
+from raftpi.coordination import DescribeLease, EndLease, LeaseState, NoLease
 from raftpi.errors import LeaseLost, Refused, Timeout, Unavailable, UsageError
-from raftpi.formats.fixed_texts import UNKNOWN_QUERY
 from raftpi.frozen import frozen_dataclass
 from raftpi.text import Text, to_bytes, whole_number
 
@@ -24,7 +23,7 @@ class TimeToLive:
 
 def ttl(caller: Caller, key: Text, timeout_us: int) -> Steps[TimeToLive | None]:
     """Return the time to live of a key, or None if the key does not exist."""
-    state = yield from _ask(caller, DescribeLease(key=to_bytes(key, "key")), timeout_us)
+    state = yield from ask_lease(caller, DescribeLease(key=to_bytes(key, "key")), timeout_us)
     if state is None:
         return None
     if not state.id:
@@ -47,7 +46,7 @@ def describe_lease(
         if not number:
             return None
         query = DescribeLease(lease=number, with_names=True)
-    state = yield from _ask(caller, query, timeout_us)
+    state = yield from ask_lease(caller, query, timeout_us)
     return state if state is not None and state.id else None
 
 
@@ -59,22 +58,9 @@ def expire_lease(caller: Caller, lease: LeaseView | int, timeout_us: int) -> Ste
     if isinstance(result, NoLease):
         raise LeaseLost(f"there is no lease {number}, or it has ended")
     try:
-        state = yield from _ask(caller, DescribeLease(lease=number), until_us - caller.now_us())
+        state = yield from ask_lease(
+            caller, DescribeLease(lease=number), until_us - caller.now_us()
+        )
     except (Refused, Timeout, Unavailable):  # these would deny that the command has taken effect
         return None
     return state.left_s if state else 0.0
-
-
-def _ask(caller: Caller, query: DescribeLease, timeout_us: int) -> Steps[LeaseState | None]:
-    try:
-        reply, _ = yield from caller.ask_leader(ReadCall(query), timeout_us)
-    except Refused as error:
-        if not str(error).startswith(UNKNOWN_QUERY):
-            raise
-        name = leader_name(caller)
-        caller.nodes.leader = 0  # it refuses this also as a follower, so the next call must search
-        raise Refused(
-            f"{name} runs an older release, which cannot describe a lease or a time to live: "
-            "upgrade the cluster"
-        ) from error
-    return unpack_lease_state(reply.body)

@@ -5,7 +5,7 @@ or task has a lock in `lock_holder.py`.
 """
 
 import inspect
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
 from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
@@ -17,16 +17,16 @@ from raftpi.client.core.debugging import in_brackets, shown_name
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lease_rules import LeaseTrust
 from raftpi.client.core.lock_holder import LockHolder, NewMutex, Workers
-from raftpi.client.core.watch_calls import WatchEvent, WatchState
+from raftpi.client.core.observer import NOT_GIVEN, Observer, leader_in
+from raftpi.client.core.observer import Leader as Leader
 from raftpi.client.docstrings import docstrings_of
 from raftpi.client.io.pool_owners import AsyncPoolOwner, PoolOwner
 from raftpi.client.pickling import NotPicklable
 from raftpi.client.watches import AsyncWatch, Watch
-from raftpi.coordination import LockIsHeld, LockState
+from raftpi.coordination import LockIsHeld
 from raftpi.errors import LeaseLost, LockLost, UsageError
-from raftpi.frozen import frozen_dataclass
 from raftpi.system import clock
-from raftpi.text import Text, WithLockName, WithValue, to_bytes
+from raftpi.text import Text, WithLockName, to_bytes
 
 # Only for type checkers, see `pool_owners.py`.
 if TYPE_CHECKING:
@@ -34,10 +34,6 @@ if TYPE_CHECKING:
     from raftpi.client.io.pool import ConnectionPool
 
 T = TypeVar("T")
-
-_NOT_GIVEN: Any = object()
-# An observer asks its node at most this often while nothing changes.
-SHORTEST_OBSERVING_US = 250_000
 
 
 def _returns_coroutine(method: T) -> T:
@@ -48,17 +44,6 @@ def _returns_coroutine(method: T) -> T:
     if hasattr(inspect, "markcoroutinefunction"):  # from Python 3.12 on
         inspect.markcoroutinefunction(method)
     return method
-
-
-@frozen_dataclass(kw_only=True)
-class Leader(WithValue[str]):
-    """The leader of an election: the `value` that it gave to `stand`, and its lock's `token`."""
-
-    value: bytes
-    token: int
-
-    def _owner(self) -> str:
-        return f"the leader with the token {self.token}"
 
 
 # --- leases -----------------------------------------------------------------------------------
@@ -576,7 +561,7 @@ class Election(ElectionView):
 
     def leader(self) -> Leader | None:
         """Return who leads now, or None."""
-        return _leader_in(
+        return leader_in(
             self._pool.run(watch_calls.read_locks, self._name, self._pool.timeout_us, exact=True)
         )
 
@@ -584,14 +569,14 @@ class Election(ElectionView):
     def observe(self) -> Iterator[Leader | None]: ...
     @overload
     def observe(self, *, unknown: T) -> Iterator[Leader | T | None]: ...
-    def observe(self, *, unknown: Any = _NOT_GIVEN) -> Iterator[Leader | Any]:
+    def observe(self, *, unknown: Any = NOT_GIVEN) -> Iterator[Leader | Any]:
         """Yield the current `Leader`, and then each new one. None means that nobody leads.
 
         `unknown`: a value to yield while the cluster has no majority or cannot be reached, so that
         the leader is unknown. By default, nothing is yielded then.
         """
         with self._client.watch_locks(self._name, after=0, exact=True) as watch:
-            observer = _Observer(watch._state, self._ttl_us, unknown)
+            observer = Observer(watch._state, self._ttl_us, unknown)
             for event in watch:
                 yield from observer.news(event)
 
@@ -638,7 +623,7 @@ class AsyncElection(ElectionView):
             await pool.run(lock_holder.resign, pool.leases, holders, pool.timeout_us)
 
     async def leader(self) -> Leader | None:
-        return _leader_in(
+        return leader_in(
             await self._pool.run(
                 watch_calls.read_locks, self._name, self._pool.timeout_us, exact=True
             )
@@ -648,45 +633,12 @@ class AsyncElection(ElectionView):
     def observe(self) -> AsyncIterator[Leader | None]: ...
     @overload
     def observe(self, *, unknown: T) -> AsyncIterator[Leader | T | None]: ...
-    async def observe(self, *, unknown: Any = _NOT_GIVEN) -> AsyncIterator[Leader | Any]:
+    async def observe(self, *, unknown: Any = NOT_GIVEN) -> AsyncIterator[Leader | Any]:
         async with self._client.watch_locks(self._name, after=0, exact=True) as watch:
-            observer = _Observer(watch._state, self._ttl_us, unknown)
+            observer = Observer(watch._state, self._ttl_us, unknown)
             async for event in watch:
                 for leader in observer.news(event):
                     yield leader
-
-
-class _Observer:
-    """Turns the events of a lock into what `observe` yields."""
-
-    def __init__(self, state: WatchState, ttl_us: int, unknown: object) -> None:
-        # A node that hangs must not hide a new leader for much longer than one can hang itself.
-        state.wait_us = min(state.wait_us, max(ttl_us // 4, SHORTEST_OBSERVING_US))
-        self._state = state
-        self._unknown = unknown
-        self._last: object = _NOT_GIVEN
-
-    def news(self, event: WatchEvent) -> Iterator[object]:
-        """Yield who leads after this event, unless that was yielded last."""
-        if event.is_stale and self._unknown is not _NOT_GIVEN:
-            # The leaders in between have gone, and an unchanged one would bring no event.
-            self._state.needs_state = True
-            leader = self._unknown
-        elif (event.locks or event.is_reset) and not event.is_stale:
-            leader = _leader_in(event.locks)
-        else:
-            return
-        if leader != self._last:
-            self._last = leader
-            yield leader
-
-
-def _leader_in(locks: Sequence[LockState]) -> Leader | None:
-    """Return who holds the first of these locks, if anybody does."""
-    for lock in locks:
-        if lock.token:
-            return Leader(value=lock.value, token=lock.token)
-    return None
 
 
 def lease_id(lease: LeaseView | int | None, ttl_s: float | None = None) -> int:

@@ -15,7 +15,7 @@ from raftpi.raft.configuration import PROFILES
 from raftpi.transport.client_protocol import Request
 from raftpi.verification.sim.client_network import ClientConnection, ClientLink, TrafficObserver
 from raftpi.verification.sim.cluster import VirtualCluster
-from raftpi.verification.sim.node_driver import endpoint_of
+from raftpi.verification.sim.node_driver import SimulatedNode, endpoint_of
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 
 # The client library looks for a leader about this often, whatever the election timeout is.
@@ -42,6 +42,7 @@ class ClientMachine:
         self.rng = rng
         self.scheduler = cluster.scheduler
         self.link = ClientLink(cluster.scheduler, rng.stream("link"), loss)
+        self.own_link = self.link
         self.boards = {endpoint_of(board.name): board for board in cluster.boards.values()}
         self.endpoints = rng.sample(list(self.boards), len(self.boards))
         time_scale = cluster.context.timing.election_max_us // PROFILES["wired"].election_max_us
@@ -63,6 +64,13 @@ class ClientMachine:
             place = rng.below(len(self.endpoints))
             self.boards[OWN_SOCKET] = self.boards[self.endpoints[place]]
             self.endpoints[place] = OWN_SOCKET
+
+    def place_on(self, board: SimulatedNode, *, knows_others: bool) -> None:
+        """Let the program use the Unix socket of this board. No fault of `link` hits that."""
+        self.boards[OWN_SOCKET] = board
+        others = [one for one in self.endpoints if self.boards[one] is not board]
+        self.endpoints = [OWN_SOCKET, *others] if knows_others else [OWN_SOCKET]
+        self.own_link = ClientLink(self.scheduler, self.rng.stream("own link"), loss=0.0)
 
     def local_us(self) -> int:
         """Return what the clock of this machine shows."""
@@ -173,8 +181,9 @@ class VirtualCaller(Caller):
         connection = self._connections.get(endpoint)
         if connection is None or connection.is_lost:
             machine = self._machine
+            link = machine.own_link if endpoint == OWN_SOCKET else machine.link
             connection = self._connections[endpoint] = ClientConnection(
-                machine.link, machine.boards[endpoint], self._continue, self._observer, endpoint
+                link, machine.boards[endpoint], self._continue, self._observer, endpoint
             )
         return connection.send_request(request_id, frame)
 

@@ -10,10 +10,28 @@ from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter
 
-from raftpi.command import RECOVERED_INDEX_STEP, SessionExpired, Stamp, pack_result, unpack_listing
-from raftpi.coordination import KeyChange, LockState, StatePage, Watch, Watched
+from raftpi.command import (
+    RECOVERED_INDEX_STEP,
+    Get,
+    List,
+    Query,
+    SessionExpired,
+    Stamp,
+    pack_result,
+    unpack_listing,
+)
+from raftpi.coordination import (
+    DescribeLease,
+    KeyChange,
+    LeaseState,
+    LockState,
+    StatePage,
+    Watch,
+    Watched,
+)
 from raftpi.errors import RaftpiError, Timeout
 from raftpi.raft.log import LogEntry
+from raftpi.verification.sim.lease_history import LeaseHistory
 from raftpi.verification.sim.reference_state import ReferenceState, name_of
 from raftpi.verification.sim.virtual_time import MILLION, Violation
 
@@ -27,7 +45,7 @@ class CoordinationChecks:
     `seen_index` is the highest place in the log of all operations that have returned: each one that
     is called from now on must see at least that. `healthy_since_us` is when the last fault has
     ended, None while there are faults. `on_accepted` is called with the number of each client that
-    holds a lock from now on.
+    holds a lock from now on, and `on_written` whenever a board confirms a command.
     """
 
     def __init__(
@@ -51,18 +69,23 @@ class CoordinationChecks:
         # Whether the owner of a lease still trusts it.
         self._trusts: dict[int, Callable[[], bool]] = {}
         self.on_accepted: Callable[[int], None] = lambda client: None
+        self.on_written: Callable[[], None] = lambda: None
         self._holders: dict[bytes, dict[int, Callable[[], bool]]] = {}
         self._last_tokens: dict[bytes, int] = {}
         # When each lease was granted or its last renewal arrived, and when it has expired.
         self._renewed_us: dict[int, int] = {}
         self._expired_us: dict[int, tuple[int, int]] = {}
         self._elected_us = 0
+        self._lease_history = LeaseHistory()
+        # Each value of `seen_index`, after the time since which it holds.
+        self._seen: list[tuple[int, int]] = []
         self._calls: list[tuple[int, Sequence[Stamp], RaftpiError | None]] = []
 
     def committed(self, entry: LogEntry) -> None:
         """Apply an entry that the first replica has committed."""
         self._committed_us[entry.index] = self._now_us()
         self.reference.apply(entry)
+        self._lease_history.note(self.reference)
         if entry.index in self.reference.leases:
             self._renewed_us[entry.index] = self._now_us()
 
@@ -82,6 +105,7 @@ class CoordinationChecks:
         reference.executed = self.reference.executed
         self.reference = reference
         self._clusters.append((index, reference))
+        self._lease_history.note(reference)
         self._renewed_us[index] = self._now_us()
         # This lease is the pause of locks. Whoever holds a lock until it ends has an old one.
         self._trusts[index] = lambda: any(
@@ -112,28 +136,90 @@ class CoordinationChecks:
                 "linearizability",
                 f"a command ran at {executed.index}, and {called_index} was seen before its call",
             )
-        self.seen_index = max(self.seen_index, executed.index)
+        self._confirm(executed.index)
+        self.on_written()
 
-    def check_read(
-        self, prefix: bytes, index: int, body: bytes, called_index: int, *, is_exact: bool
-    ) -> None:
-        """Check a listing that has everything up to `index`.
+    def check_read(self, query: Query, index: int, body: bytes, called_index: int) -> None:
+        """Check the answer to a query, which has everything up to `index`.
 
-        With `is_exact`, `prefix` is the whole key. The board may have applied more than `index`, so
-        the place of the read is the first one that explains it.
+        The board may have applied more than `index`, so the place of the read is the first one that
+        explains it.
         """
-        items = unpack_listing(body).items
-        found = [KeyChange(key=one.key, value=one.value, revision=one.revision) for one in items]
+        listing = unpack_listing(body)
+        found = [
+            KeyChange(key=one.key, value=one.value, revision=one.revision) for one in listing.items
+        ]
         reference, first = self.reference, max(index, called_index)
-        watch = Watch(locks=False, prefix=prefix, exact=is_exact, after=first)
-        places = [first, *[one.revision for one in reference.changes(watch, reference.index)]]
-        place = next((one for one in places if reference.state(watch, one) == found), None)
-        if place is None:
+        page = List(prefix=query.key, after=b"", limit=1) if isinstance(query, Get) else query
+        watch = Watch(locks=False, prefix=page.prefix, exact=isinstance(query, Get), after=first)
+        for place in (first, *[one.revision for one in reference.changes(watch, reference.index)]):
+            keys = [one for one in reference.state(watch, place) if name_of(one) > page.after]
+            if keys[: page.limit] == found and listing.more == (len(keys) > page.limit):
+                self._confirm(place)
+                return
+        raise Violation(
+            "linearizability",
+            f"{page.prefix!r} was read as {found}, and was never so from {first} on",
+        )
+
+    def check_lease(
+        self, query: DescribeLease, index: int, state: LeaseState | None, called_index: int
+    ) -> None:
+        """Check the description of a lease at `index`, apart from the time that is left."""
+        first = max(index, called_index)
+        expected = self._lease_history.answer(self.reference_at(first), query, first)
+        found = None if state is None else replace(state, left_ms=0)
+        if found != expected:
             raise Violation(
-                "linearizability",
-                f"{prefix!r} was read as {found}, and was never so from {first} on",
+                "linearizability", f"{query} was answered with {found}; at {first} it is {expected}"
             )
-        self.seen_index = max(self.seen_index, place)
+        self._confirm(index)
+
+    def check_locks(self, watch: Watch, locks: Sequence[LockState], called_index: int) -> None:
+        """Check that the locks were like this at some time since the call."""
+        if _without_counts(locks) not in self._states_since(watch, called_index):
+            raise Violation(
+                "stale", f"the locks were read as {locks}, and were never so from {called_index} on"
+            )
+
+    def check_pages(self, prefix: bytes, found: Sequence[KeyChange], called_index: int) -> None:
+        """Check a listing of several pages: each key was like this at some time since the call."""
+        listed = {one.key: one for one in found}
+        if [one.key for one in found] != sorted(listed):
+            raise Violation("linearizability", f"a listing repeats keys or is not sorted: {found}")
+        watch = Watch(locks=False, prefix=prefix, exact=False, after=0)
+        states = [
+            {name_of(one): one for one in state}
+            for state in self._states_since(watch, called_index)
+        ]
+        for key in sorted({*listed, *states[0]}):
+            if listed.get(key) not in [state.get(key) for state in states]:
+                raise Violation(
+                    "stale",
+                    f"{key!r} was listed as {listed.get(key)}, and was never so from "
+                    f"{called_index} on",
+                )
+
+    def _states_since(self, watch: Watch, index: int) -> list[Sequence[KeyChange | LockState]]:
+        """Return each state that the watched names have had from this index on, in any cluster."""
+        states = []
+        for first, reference in self._clusters:
+            if first > index or reference is self.reference_at(index):
+                begin = max(first, index)
+                changes = reference.changes(replace(watch, after=begin), reference.index)
+                places = sorted({begin, *[one.revision for one in changes]})
+                states += [reference.state(watch, place) for place in places]
+        return states
+
+    def _confirm(self, index: int) -> None:
+        """Note that a client is told of this place in the log."""
+        if index > self.seen_index:
+            self.seen_index = index
+            self._seen.append((self._now_us(), index))
+
+    def seen_index_before(self, time_us: int) -> int:
+        """Return what `seen_index` was just before this time."""
+        return next((index for seen_us, index in reversed(self._seen) if seen_us < time_us), 0)
 
     def call_ended(self, client: int, stamps: Sequence[Stamp], failure: RaftpiError | None) -> None:
         """Note how a call has ended that has sent one command with these stamps."""
@@ -188,6 +274,18 @@ class CoordinationChecks:
             _without_counts(page.locks) if watch.locks else page.keys,
             self.reference_at(page.revision).state(watch, page.revision),
         )
+
+    def check_current(self, what: str, watch: Watch, revision: int, called_index: int) -> None:
+        """Check that the state at this revision lacks no change up to `called_index`."""
+        if revision >= called_index:
+            return
+        reference = self.reference_at(revision)
+        is_replaced = reference is not self.reference_at(called_index)
+        if is_replaced or reference.changes(replace(watch, after=revision), called_index):
+            raise Violation(
+                "stale",
+                f"{what} is at {revision}, but {called_index} was confirmed before",
+            )
 
     def _compare(
         self,

@@ -24,13 +24,11 @@ from raftpi.coordination import (
     ExtendedResult,
     LockIsHeld,
     RevisionIs,
-    StatePage,
     Transaction,
     TransactionCondition,
     TransactionOperation,
     ValueIs,
     Watch,
-    Watched,
 )
 from raftpi.errors import LockTaken, RaftpiError, Refused, Timeout, Unavailable
 from raftpi.formats.fixed_texts import DATA_LIMIT
@@ -39,6 +37,7 @@ from raftpi.verification.sim.coordination_checks import CoordinationChecks
 from raftpi.verification.sim.trace import Trace
 from raftpi.verification.sim.traffic_checks import TrafficChecks
 from raftpi.verification.sim.virtual_time import EventScheduler, SeededRandom, Violation
+from raftpi.verification.sim.watch_checks import WatchChecks
 
 KEY_PREFIX = b"key"
 # The probability that a reply to a watcher is dropped.
@@ -117,6 +116,10 @@ class CoordinationClient:
     def has_lock(self) -> bool:
         """Return whether this program believes to hold a lock."""
         return False
+
+    def is_current(self) -> bool:
+        """Return whether this program has got the current state, if it asks for it."""
+        return True
 
     def _run(self) -> Steps[None]:
         raise NotImplementedError
@@ -353,6 +356,9 @@ class Watcher(CoordinationClient):
     """
 
     revision = 0
+    _events: WatchChecks | None = None
+    # `CoordinationChecks.seen_index` at the start of the node that has sent the last state.
+    _started_index = 0
 
     def last_change(self) -> int:
         """Return the revision of the last committed change of what it watches, or 0."""
@@ -360,21 +366,21 @@ class Watcher(CoordinationClient):
         changes = reference.changes(self._watch, reference.index)
         return changes[-1].revision if changes else 0
 
+    def is_current(self) -> bool:
+        """Return whether it has seen all changes, and knows that."""
+        if self._events is None or self._events.is_stale:
+            return False
+        return self.revision >= max(1, self.last_change())
+
     def _run(self) -> Steps[None]:
-        is_exact = self.rng.happens(0.2)
-        is_of_locks = self.rng.happens(0.3)
-        prefix = self.rng.pick((b"", KEY_PREFIX, KEY_PREFIX + b"1"))
-        self._watch = Watch(
-            locks=is_of_locks,
-            prefix=b"lock0" if is_of_locks else prefix or KEY_PREFIX + b"0" * is_exact,
-            exact=is_exact,
-            after=0,
-        )
+        self._watch = self._draw_watch()
+        self._traffic.on_state = self._note_source
         ttl_us = self.workload.ttl_us
         self.machine.link.stream_loss = STREAM_LOSS
-        state = yield from self._begin(self.revision if self.rng.happens(0.7) else None)
+        state = yield from self._begin(self._first_revision())
         kept = [self.revision]
         while True:
+            assert self._events is not None
             timeout_us = self.rng.pick((2 * ttl_us, ttl_us // 2, ttl_us // 30))
             event = yield from self._caller.call(
                 watch_calls.next_event(self._caller, state, timeout_us)
@@ -383,13 +389,30 @@ class Watcher(CoordinationClient):
                 self._check(event)
                 kept.append(event.revision)
             elif not state.needs_state:
-                self._check(WatchEvent(revision=state.position()))
+                self._trace(f"has seen everything up to {state.position()}")
+                self._events.check_nothing_until(state.position())
+            self.revision = self._events.revision
             if self.busy and self.rng.happens(0.03):
                 if self.revision % 2:  # otherwise its stream goes on beside the new one
                     state.end_stream()
                 state = yield from self._begin(self.rng.pick(kept))
             if self.busy and self.rng.happens(0.03):
                 yield from self._pause(ttl_us)
+
+    def _draw_watch(self) -> Watch:
+        is_exact = self.rng.happens(0.2)
+        is_of_locks = self.rng.happens(0.3)
+        prefix = self.rng.pick((b"", KEY_PREFIX, KEY_PREFIX + b"1"))
+        return Watch(
+            locks=is_of_locks,
+            prefix=b"lock0" if is_of_locks else prefix or KEY_PREFIX + b"0" * is_exact,
+            exact=is_exact,
+            after=0,
+        )
+
+    def _first_revision(self) -> int | None:
+        """Return after which revision a new process watches, or None for from now on."""
+        return self.revision if self.rng.happens(0.7) else None
 
     def _begin(self, after: int | None) -> Steps[WatchState]:
         """Begin to watch after this revision, or from now on."""
@@ -400,20 +423,20 @@ class Watcher(CoordinationClient):
         if after is None and state.after < called_index:
             raise Violation("watch", f"a watch begins at {state.after}, before {called_index}")
         self.revision = state.after
+        self._events = WatchChecks(self.checks, replace(watch, after=state.after))
         self._trace(f"watches {watch.prefix!r} after {self.revision}")
         return state
 
+    def _note_source(self, endpoint: str) -> None:
+        started_us = self.machine.boards[endpoint].started_us
+        self._started_index = self.checks.seen_index_before(started_us)
+
     def _check(self, event: WatchEvent) -> None:
-        """Check that the event has everything between the last one and its own revision."""
-        watch, revision = replace(self._watch, after=self.revision), event.revision
-        keys, locks = event.changes, event.locks
-        if event.is_reset:
-            self._trace(f"has read the state at {revision}")
-            self.checks.check_state(watch, StatePage(revision=revision, keys=keys, locks=locks))
-        else:
-            self._trace(f"has seen everything up to {revision}")
-            self.checks.check_watched(watch, Watched(revision=revision, keys=keys, locks=locks))
-        self.revision = revision
+        assert self._events is not None
+        what = "has read the state at" if event.is_reset else "has seen everything up to"
+        mark = ", and is stale" if event.is_stale else ""
+        self._trace(f"{what} {event.revision}{mark}")
+        self._events.check_event(event, self._started_index)
 
 
 class ClientFaults:

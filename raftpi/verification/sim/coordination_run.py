@@ -4,7 +4,8 @@
 their faults, and compares what they are told with the committed log. When the cluster is healthy
 again, `check_end` lets the holders of all locks die, and expects that others get these locks in
 time, that all leases end, that the cluster works after a power cut of all boards, and that every
-watcher sees all changes.
+watcher sees all changes. At last, programs ask for the state at the worst moments
+(worst_moments.py).
 
 The clients' clocks run up to 5 % fast or slow, and they are paused, killed, slowed down and cut
 off, most often while they hold a lock. Most seeds draw a history of 1 to 30 changes and a data
@@ -15,6 +16,9 @@ implementation of the state (reference_state.py), and the run checks that
 - a lock never has two holders, paused ones included, and each holder has a higher token
 - each watch yields all changes in the order of the log, also after its node has changed or lost its
   history
+- a state that is given as current has every write that was confirmed before it was asked for: a
+  reset, the end of a stale time, an observed leader, locks, a lease, a time to live and a listing
+- last known values come once, and not from a node that has not been current since its start
 - reads and transactions are linearizable
 - a command ran once if its call returned, at most once after `Timeout`, and never after
   `Unavailable` or `Refused`
@@ -39,8 +43,11 @@ from raftpi.verification.sim.coordination_client import (
     Watcher,
     Writer,
 )
+from raftpi.verification.sim.node_driver import SimulatedNode
 from raftpi.verification.sim.plan import TTL_TIMEOUTS, SimulationPlan
+from raftpi.verification.sim.readers import ElectionObserver, NewWatcher, Reader
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom, Violation
+from raftpi.verification.sim.worst_moments import WorstMoments
 
 # How much later than by the clocks alone a lock may change hands in a healthy cluster, with an
 # election timeout of at most 300 ms; in others it is longer in proportion.
@@ -74,6 +81,8 @@ class CoordinationRun:
         self._rng = SeededRandom(f"clients {plan.seed}")
         self._workload = workload
         self._faults: ClientFaults | None = None
+        self._askers: list[CoordinationClient] = []
+        self._next_question_us = 0
 
     def start(self) -> None:
         """Start all clients in a new cluster, and let faults happen to them."""
@@ -85,6 +94,11 @@ class CoordinationRun:
         roles += [Writer] * self._workload.writers + [Watcher] * self._workload.watchers
         for role in roles:
             self.add_client(role)
+        if self._workload.watchers:
+            self._askers = [
+                self.add_client(role) for role in (NewWatcher, ElectionObserver, Reader)
+            ]
+            self.checks.on_written = self._ask_after_write
         if self._workload.fault_us:
             self._faults = ClientFaults(
                 self.clients,
@@ -96,11 +110,22 @@ class CoordinationRun:
             self.checks.on_accepted = self._faults.lock_accepted
 
     def add_client(
-        self, role: type[CoordinationClient], workload: CoordinationWorkload | None = None
+        self,
+        role: type[CoordinationClient],
+        workload: CoordinationWorkload | None = None,
+        board: SimulatedNode | None = None,
     ) -> CoordinationClient:
-        """Start one more client, by default with the same workload as all others."""
+        """Start one more client, by default with the same workload as all others.
+
+        With `board`, it runs there. A watcher is then given no other node.
+        """
         number = len(self.clients) + 1
         machine = self._new_machine(self._rng.stream(f"client {number}"))
+        if board is None:
+            machine.draw_place()
+        else:
+            # The others need the leader, which the file of this board may not list.
+            machine.place_on(board, knows_others=not issubclass(role, Watcher))
         workload = workload or self._workload
         self.clients.append(role(number, machine, workload, self.checks, self._trace))
         return self.clients[-1]
@@ -111,9 +136,16 @@ class CoordinationRun:
             drift_ppm=rng.pick((-drift_ppm, drift_ppm, rng.between(-drift_ppm, drift_ppm))),
             offset_us=rng.below(1_000_000_000),
         )
-        machine = ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
-        machine.draw_place()
-        return machine
+        return ClientMachine(self._cluster, clock, rng, loss=self._plan.workload.loss)
+
+    def _ask_after_write(self) -> None:
+        """Now and then, start a program anew at the moment at which a write is confirmed."""
+        if self._cluster.now_us < self._next_question_us:
+            return
+        self._next_question_us = self._cluster.now_us + self._rng.below(self._workload.ttl_us // 2)
+        asker = self._rng.pick(self._askers)
+        if asker.busy:
+            self._cluster.scheduler.after(1, asker.start)
 
     def _trace(self, client: int, text: str) -> None:
         self._cluster.context.trace.client(self._cluster.now_us, client, text)
@@ -156,7 +188,17 @@ class CoordinationRun:
             "each watcher sees all changes",
             lambda: all(watcher.revision >= revision for watcher, revision in goals),
         )
+        for client in self.clients:
+            client.give_up()
+        WorstMoments(self._cluster, self._plan, self._add_late_client, self._expect).run()
         self.checks.check_calls()
+
+    def _add_late_client(
+        self, role: type[CoordinationClient], board: SimulatedNode | None
+    ) -> CoordinationClient:
+        client = self.add_client(role, board=board)
+        client.machine.link.loss = 0.0
+        return client
 
     def _black_out(self) -> None:
         """Restart all boards and all clients. The leases that they had then expire together."""

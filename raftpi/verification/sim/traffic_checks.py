@@ -3,16 +3,24 @@
 So the checks also cover the commands that the client library sends by itself, as for locks.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from raftpi.client.core.caller import CallEvent, ReplyReceived
-from raftpi.command import Get, Stamp, unpack_command, unpack_query
-from raftpi.coordination import is_extended, unpack_extended
+from raftpi.command import Stamp, unpack_command, unpack_query
+from raftpi.coordination import (
+    LEASE_QUERY_START,
+    is_extended,
+    unpack_extended,
+    unpack_lease_query,
+    unpack_lease_state,
+)
 from raftpi.transport.client_protocol import (
     CommandRequest,
     QueryRequest,
     RenewRequest,
     Request,
+    StateRequest,
     SuccessReply,
 )
 from raftpi.verification.sim.client_network import TrafficObserver
@@ -24,16 +32,20 @@ from raftpi.verification.sim.virtual_time import EventScheduler
 class _Sent:
     """A request, `CoordinationChecks.seen_index` when it was sent, and when it has arrived."""
 
-    request: CommandRequest | QueryRequest | RenewRequest
+    request: CommandRequest | QueryRequest | RenewRequest | StateRequest
     called_index: int
     arrived_us: int = 0
 
 
 class TrafficChecks(TrafficObserver):
-    """Checks the answers to one caller. `stamps` collects those of its commands, each once."""
+    """Checks the answers to one caller. `stamps` collects those of its commands, each once.
+
+    `on_state` is called with the endpoint of each board that sends a page of a state.
+    """
 
     def __init__(self, checks: CoordinationChecks, scheduler: EventScheduler) -> None:
         self.stamps: list[Stamp] = []
+        self.on_state: Callable[[str], None] = lambda endpoint: None
         self._checks = checks
         self._scheduler = scheduler
         self._sent: dict[int, _Sent] = {}
@@ -48,7 +60,7 @@ class TrafficChecks(TrafficObserver):
                 self._last_command, self._command_index = request.command, called_index
                 self.stamps.append(_stamp_of(request.command))
             called_index = self._command_index
-        if isinstance(request, CommandRequest | QueryRequest | RenewRequest):
+        if isinstance(request, CommandRequest | QueryRequest | RenewRequest | StateRequest):
             self._sent[request.request_id] = _Sent(request, called_index)
 
     def arrived(self, request_id: int) -> None:
@@ -66,14 +78,14 @@ class TrafficChecks(TrafficObserver):
             self._checks.check_command(_stamp_of(request.command), reply.body, sent.called_index)
         elif isinstance(request, RenewRequest):
             self._checks.renewal_counted(request.lease, sent.arrived_us)
+        elif isinstance(request, StateRequest):
+            self.on_state(event.endpoint)
+        elif request.query.startswith(LEASE_QUERY_START):
+            query, state = unpack_lease_query(request.query), unpack_lease_state(reply.body)
+            self._checks.check_lease(query, reply.index, state, sent.called_index)
         else:
-            query = unpack_query(request.query)
             self._checks.check_read(
-                query.key if isinstance(query, Get) else query.prefix,
-                reply.index,
-                reply.body,
-                sent.called_index,
-                is_exact=isinstance(query, Get),
+                unpack_query(request.query), reply.index, reply.body, sent.called_index
             )
 
 

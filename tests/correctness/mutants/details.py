@@ -25,7 +25,7 @@ from raftpi.node.watches import Watches
 from raftpi.recovery import new_cluster, restore
 from tests.correctness.mutants.mutant import CATALOGUE, COORDINATION, RECOVERY, Mutant
 
-# The function, the text in it and its replacement, for each mutant of this file.
+# The function, the text in it and its replacement, for each mutant that `mistake` has added.
 CHANGES: dict[str, tuple[Callable[..., Any], str, str]] = {}
 
 

@@ -1,12 +1,12 @@
-"""Random runs in which the writers also read times to live, and every answer is checked.
+"""Random runs in which the writers also read times to live, and the time that is left is checked.
 
-The usual runs leave these reads out, so that each seed stays the run that it was.
+All runs check the rest of these answers.
 """
 
 import pytest
 
 from raftpi.client import lease_reads
-from raftpi.coordination import LEASE_QUERY_START, unpack_lease_query, unpack_lease_state
+from raftpi.coordination import LEASE_QUERY_START, unpack_lease_state
 from raftpi.node.leases import LeaseTimers
 from raftpi.transport.client_protocol import QueryRequest, SuccessReply
 from raftpi.verification.sim import coordination_client, coordination_run
@@ -30,13 +30,9 @@ class Reader(coordination_client.Writer):
 @pytest.fixture
 def answers(monkeypatch):
     """Let the runs read times to live. Return the list of all answers that were checked."""
-    checked, leases_of_writes, earliest_ends_us = [], {}, {}
-    put, expire = ReferenceState._put, ReferenceState._expire
+    checked, earliest_ends_us = [], {}
+    expire = ReferenceState._expire
     clocks = []
-
-    def note_lease(reference, key, value, lease):
-        leases_of_writes[key, reference.index] = lease
-        put(reference, key, value, lease)
 
     def check_end(reference, leases):
         for lease in leases:
@@ -53,12 +49,10 @@ def answers(monkeypatch):
             clocks[:] = [scheduler]
 
         def sent(self, request):
-            if not (isinstance(request, QueryRequest) and request.query[:2] == LEASE_QUERY_START):
-                return super().sent(request)
-            checks, key = self._checks, unpack_lease_query(request.query).key
-            known = (checks.seen_index, checks._elected_us, dict(checks._renewed_us))
-            self._reads[request.request_id] = (key, self._scheduler.now_us, *known)
-            return None
+            super().sent(request)
+            if isinstance(request, QueryRequest) and request.query[:2] == LEASE_QUERY_START:
+                known = (self._checks._elected_us, dict(self._checks._renewed_us))
+                self._reads[request.request_id] = (self._scheduler.now_us, *known)
 
         def answered(self, event):
             read = self._reads.pop(event.reply.request_id, None)
@@ -66,15 +60,10 @@ def answers(monkeypatch):
                 self._check(event.reply.index, unpack_lease_state(event.reply.body), *read)
             super().answered(event)
 
-        def _check(self, index, state, key, sent_us, called_index, elected_us, renewed_us):
+        def _check(self, index, state, sent_us, elected_us, renewed_us):
             checks = self._checks
             reference = checks.reference_at(index)
-            stored = reference.key_at(key, index)
-            is_missing = stored is None or stored.value is None
-            lease = None if is_missing else leases_of_writes[key, stored.revision]
-            if index < called_index or lease != (state and state.id):
-                raise Violation("linearizability", f"{key} has lease {lease} at {index}: {state}")
-            checks.seen_index = max(checks.seen_index, index)
+            lease = state and state.id
             checked.append(state)
             if not lease:
                 return
@@ -88,7 +77,6 @@ def answers(monkeypatch):
 
     monkeypatch.setattr(coordination_run, "Writer", Reader)
     monkeypatch.setattr(coordination_client, "TrafficChecks", Checks)
-    monkeypatch.setattr(ReferenceState, "_put", note_lease)
     monkeypatch.setattr(ReferenceState, "_expire", check_end)
     return checked
 

@@ -1,0 +1,64 @@
+"""Bugs that give an old or incomplete state as the current one. The simulator finds them."""
+
+from typing import Any
+
+from raftpi.client.core import key_value_calls, watch_calls
+from raftpi.client.core.observer import Observer
+from raftpi.kv.state_machine import KeyValueMachine
+from raftpi.node.node import Node
+from tests.correctness.mutants.details import mistake
+from tests.correctness.mutants.mutant import lease_mutant
+
+mistake(
+    "state_without_read",
+    "a watch gives the state of its node as current, without a linearizable read",
+    watch_calls._read_revision,
+    "state.revision_read_count += 1",
+    "state.current_revision = 1; return",
+)
+mistake(
+    "stale_time_ends_early",
+    "a stale time ends before the missed changes",
+    watch_calls._catch_up,
+    "yield from _follow(caller, state, 0, until_us)",
+    "yield from (); state.add_mark(WatchEvent(revision=state.after))",
+)
+mistake(
+    "stale_leader_observed",
+    "an observer yields the leader of the last known state",
+    Observer.news,
+    " and not event.is_stale",
+    "",
+)
+mistake(
+    "locks_without_read",
+    "the locks are read from a node that may lag",
+    watch_calls.read_locks,
+    "yield from current_revision(caller, timeout_us)",
+    "1",
+)
+mistake(
+    "later_pages_missing",
+    "a listing ends with its first page",
+    key_value_calls.list_page,
+    "if more and entries",
+    "if False",
+)
+mistake(
+    "lease_without_names",
+    "the description of a lease lacks its keys and locks",
+    KeyValueMachine.describe_lease,
+    "if query.with_names",
+    "if False",
+)
+
+
+@lease_mutant("a node that has started alone gives its snapshot as the last known values")
+def snapshot_as_last_known() -> None:
+    original = Node.__init__
+
+    def start_as_caught_up(self: Node, *arguments: Any, **options: Any) -> None:
+        original(self, *arguments, **options)
+        self.has_caught_up = True
+
+    Node.__init__ = start_as_caught_up  # type: ignore[method-assign]
