@@ -476,11 +476,11 @@ BOARD_TRUST = Path("/etc/raftpi") / TRUST_NAME
 
 
 class Offer(NamedTuple):
-    """The text of a node's trusted.toml, which it sent while the client had the keys `replaces`."""
+    """The trusted.toml that the node at `source` sent while the client had the keys `replaces`."""
 
+    source: str
     text: bytes
     replaces: Trust
-    received_us: int
 
 
 class TrustFile:
@@ -496,10 +496,9 @@ class TrustFile:
         self.latest: Trust | None = None
         # A client that finds a key that it does not know asks the nodes, but not before this time.
         self.next_request_us = 0
-        # By endpoint of a node: when to ask it for its file again, and its last answer. Several
-        # threads read `offers`, so it is replaced and never changed.
+        # When to ask the node at an endpoint for its file again, and the last answer of any node.
         self.offer_due_us: dict[str, int] = {}
-        self.offers: dict[str, Offer] = {}
+        self.offer: Offer | None = None
         # Why the file could not be read again, so that the former keys are still in use.
         self.problem = ""
         if path is not None and os.path.realpath(path) == os.path.realpath(BOARD_TRUST):
