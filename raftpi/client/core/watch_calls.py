@@ -228,7 +228,10 @@ def next_event(
     """Return the next event, or None if there is none in time or the watch was closed.
 
     If the call is given up, no event is lost. Raises Refused if no node can serve the watch.
+    The timeout begins again once when a node for the first state is found, so that the wait for an
+    election does not use up the time to read that state.
     """
+    is_first_state = state.needs_state and state.waits_for_election
     end_us = caller.deadline_us(timeout_us)
     until_us = max(end_us, caller.deadline_us(state.least_us))
     state.callers.append(caller)
@@ -244,6 +247,10 @@ def next_event(
                 state.end_stream()
             if is_searching:
                 yield from _find_node(caller, state, end_us, until_us)
+                if is_first_state and state.endpoint:
+                    is_first_state = False
+                    end_us = caller.deadline_us(timeout_us)
+                    until_us = max(end_us, until_us)
             elif state.needs_state:
                 yield from _read_state(caller, state, until_us)
             elif state.is_stale:
@@ -637,7 +644,7 @@ def _find_node(caller: Caller, state: WatchState, end_us: int, until_us: int) ->
         if caller.now_us() >= stale_us:
             if not state.has_begun:
                 yield from search.refuse_older_releases(until_us)
-            yield from _become_stale(caller, state, search.found or search.newer, until_us)
+            yield from _become_stale(caller, state, search.found or search.newer)
             return
         resume_us = min(end_us, stale_us, caller.now_us() + pause_us)
         while _goes_on(caller, state, resume_us):
@@ -671,13 +678,13 @@ def _read_revision(caller: Caller, state: WatchState, stale_us: int, until_us: i
     state.revision_read_count += 1
     until_us = min(until_us, max(stale_us, caller.now_us() + SEARCH_US))
     reply = yield from _ask(caller, state, revision_call().request(0), state.wait_us, until_us)
-    if reply is None:
+    if reply is None or caller.nodes.latest.has_seen_later(reply.index):
         state.leave_node()
     else:
         state.current_revision = reply.index
 
 
-def _become_stale(caller: Caller, state: WatchState, endpoint: str, until_us: int) -> Steps[None]:
+def _become_stale(caller: Caller, state: WatchState, endpoint: str) -> Steps[None]:
     """Add the stale event. If the state is needed, it has what the node at `endpoint` knows.
 
     The watch still needs the state then, so a program that skips this event misses nothing.
@@ -686,13 +693,17 @@ def _become_stale(caller: Caller, state: WatchState, endpoint: str, until_us: in
     state.leave_node()
     if endpoint and state.needs_state and state.wants_last_known:
         state.endpoint = endpoint
-        event = yield from _read_last_known(caller, state, until_us)
+        event = yield from _read_last_known(caller, state)
         state.leave_node()
     state.add_mark(replace(event or WatchEvent(revision=state.position()), is_stale=True))
 
 
-def _read_last_known(caller: Caller, state: WatchState, until_us: int) -> Steps[WatchEvent | None]:
-    """Return the state of the watch's node, or None if it has not been current since its start."""
+def _read_last_known(caller: Caller, state: WatchState) -> Steps[WatchEvent | None]:
+    """Return the state of the watch's node, or None if it has not been current since its start.
+
+    No later call tries again, so the read goes on as long as the node answers.
+    """
+    until_us = FOREVER_US
     reply = yield from _ask(caller, state, StatusRequest(request_id=0), 0, until_us)
     if reply is None:
         return None
@@ -804,6 +815,8 @@ class _Search:
 
     def _judge(self, endpoint: str, watched: Watched) -> None:
         state = self._state
+        if self._caller.nodes.latest.has_seen_later(watched.revision):
+            return
         if watched.is_reset and state.needs_state:  # a new cluster has lower revisions
             state.after = min(state.position(), watched.revision)
         is_usable = watched.is_reset or watched.revision >= state.position()

@@ -4,8 +4,9 @@ import pytest
 
 from raftpi.client.core import watch_calls
 from raftpi.client.core.watch_calls import ELECTION_US, WatchEvent, WatchState
-from raftpi.command import Put
+from raftpi.command import RECOVERED_INDEX_STEP, Put
 from raftpi.coordination import FEATURE_LEVEL
+from raftpi.kv import state_machine
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.client_network import TrafficObserver
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -24,15 +25,15 @@ class Program:
         self.machine = ClientMachine(cluster, DriftingClock(), SeededRandom("client"), loss=0)
         self.machine.start()
         self._cluster = cluster
-        self._caller = VirtualCaller(self.machine, TrafficObserver())
+        self.caller = VirtualCaller(self.machine, TrafficObserver())
         state = WatchState(locks=False, prefix=b"", exact=False, after=after)
-        state.least_us = 10 * SECOND_US
-        self._caller.start(self._read(state, timeout_us))
+        state.least_us = 5 * SECOND_US  # the default timeout of a client
+        self.caller.start(self._read(state, timeout_us))
 
     def _read(self, state, timeout_us):
         while True:
-            call = watch_calls.next_event(self._caller, state, timeout_us)
-            self.events.append((yield from self._caller.call(call)))
+            call = watch_calls.next_event(self.caller, state, timeout_us)
+            self.events.append((yield from self.caller.call(call)))
 
     def take(self):
         assert self._cluster.run_until(lambda: bool(self.events), 20 * SECOND_US)
@@ -87,6 +88,29 @@ def test_without_a_majority_the_last_known_keys_come_once_and_marked(cluster, ti
     while (event := program.take()) is None:
         pass
     assert summary(event) == (True, False, ["closed"])
+
+
+@pytest.mark.parametrize("has_late_election", [False, True])
+def test_a_wait_of_five_seconds_gets_a_state_of_many_pages(cluster, monkeypatch, has_late_election):
+    monkeypatch.setattr(state_machine, "ANSWER_ITEMS", 1)
+    session = Session(cluster, 6)
+    for number in range(60):
+        session.ask(Put(key=b"%d" % number, value=b"1"))
+    cluster.run_for_us(200_000)
+    split(cluster)
+    program = Program(cluster, timeout_us=5 * SECOND_US)
+    program.machine.link.late_us = 50_000
+    cluster.run_for_us(3 * SECOND_US + 500_000)
+    if has_late_election:
+        cluster.heal()
+    event = program.take()
+    assert (event.is_reset, event.is_stale, len(event.changes)) == (True, not has_late_election, 61)
+
+
+def test_a_client_that_has_seen_a_later_cluster_gets_no_keys_of_this_one(cluster):
+    program = Program(cluster, timeout_us=5 * SECOND_US)
+    program.caller.nodes.latest.is_earlier_index(RECOVERED_INDEX_STEP + 1)
+    assert summary(program.take()) == (False, True, [])
 
 
 @pytest.mark.parametrize("after", [0, 5], ids=["a new watch", "older than the history"])

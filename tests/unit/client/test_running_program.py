@@ -5,12 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from raftpi.client.core.known_nodes import REFRESH_PERIOD_US
+from raftpi.client.core import known_nodes
+from raftpi.client.core.known_nodes import REFRESH_PERIOD_US, KnownNodes
+from raftpi.client.io import connection
 from raftpi.errors import Timeout, Unavailable
 from raftpi.transport.client_protocol import (
     CommandRequest,
     DiscoverRequest,
     QueryRequest,
+    RenewRequest,
     TrustRequest,
 )
 from raftpi.transport.keys import format_trust, make_key_pair, write_trust
@@ -67,11 +70,12 @@ def test_one_call_is_enough_to_go_on_without_the_leader(
 def test_a_program_that_only_holds_a_lock_asks_too(boards, make_client, monkeypatch):
     leader = boards.nodes[1]
     write_trust(boards.trust_file, boards.trust)
-    with make_client(leader.endpoint, key=boards.key_file) as client, client.lock("pump", 60):
-        for _ in range(2):
-            leader.requests.clear()
-            suspend(monkeypatch, 21_000_000)
-            wait_until(lambda: leader.asked(TrustRequest), "the keys are asked for")
+    for module in (known_nodes, connection):
+        monkeypatch.setattr(module, "REFRESH_PERIOD_US", 1_000_000)
+    with make_client(leader.endpoint, key=boards.key_file) as client, client.lock("pump", 6):
+        wait_until(lambda: leader.asked(RenewRequest), "the lease is renewed")
+        leader.requests.clear()
+        wait_until(lambda: leader.asked(TrustRequest), "the keys are asked for")
         wait_until(lambda: leader.asked(DiscoverRequest), "the members are asked for")
 
 
@@ -125,3 +129,27 @@ def test_a_kept_file_does_not_replace_one_that_the_owner_wrote_later(
         with pytest.raises((Timeout, Unavailable)):
             client.get("heating")
     assert boards.saved_trust() == later
+
+
+def test_a_kept_file_does_not_bring_back_a_key_that_the_boards_have_withdrawn(
+    boards, make_client, monkeypatch
+):
+    one, two, three = boards.trust.nodes
+    without = replace(boards.trust, nodes=(one, replace(two, public=make_key_pair().public), three))
+    write_trust(boards.trust_file, without)
+    with make_client(boards.nodes[1].endpoint, key=boards.key_file, timeout_s=2) as client:
+        client.put("heating", "on")
+        suspend(monkeypatch, REFRESH_PERIOD_US)
+        client.put("heating", "on")
+        boards.trusted_text = format_trust(without)
+        fail_leader(boards)
+        with pytest.raises((Timeout, Unavailable)):
+            client.put("heating", "off")
+    assert not boards.nodes[2].requests
+    assert boards.saved_trust() == without
+
+
+def test_the_period_begins_before_the_first_request_of_a_caller():
+    nodes = KnownNodes(["tcp://pi1:7201"])
+    assert nodes.take_due(1, in_use="") == []
+    assert nodes.take_due(1 + REFRESH_PERIOD_US, in_use="tcp://pi1:7201") == ["tcp://pi1:7201"]
