@@ -224,6 +224,9 @@ class SharedWatches:
     async def _advance(self, watch: _SharedWatch) -> Changes:
         state = watch.state
         event = await watch.source.wait(WAIT_S)
+        # Nobody could continue a state that is partly read: it is too old for later requests.
+        while event is None and state.read is not None and not self._is_closed:
+            event = await watch.source.wait(WAIT_S)
         events = () if event is None else (event, *state.events)
         state.events.clear()
         self._forget(watch)

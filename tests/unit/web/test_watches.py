@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -400,6 +401,28 @@ def test_requests_share_only_a_state_whose_read_began_after_they_arrived(cluster
         await asyncio.gather(*(one.request for one in [first, *later]))
         assert (first.body, {one.body for one in later}) == (b"old", {b"new"})
         assert client.watch_count == 2
+
+    run(cluster, scenario)
+
+
+@pytest.mark.parametrize("after", [0, 5], ids=["a new watch", "older than the history"])
+def test_a_stream_gets_a_state_that_takes_several_waits_to_read(cluster, after):
+    async def scenario(app, client):
+        client.write(Put(key=b"a", value=b"1"))
+        forget_history(client)
+        ask = client._pool.run
+        page_counts = Counter()
+
+        async def read_slowly(call, state, timeout_us):
+            await asyncio.sleep(0)
+            page_counts[state] += 1
+            state.read = "some pages" if page_counts[state] < 3 else None
+            return None if state.read else await ask(call, state, timeout_us)
+
+        client._pool.run = read_slowly
+        wanted = Watch(locks=False, prefix=b"a", exact=True, after=after)
+        assert (await app.state.watches.next_changes(wanted)).has_current_state
+        assert len(page_counts) == 1
 
     run(cluster, scenario)
 
