@@ -87,6 +87,13 @@ def test_no_change_is_said_to_be_missing_before_all_have_come(client: FakeClient
     assert "a majority is back" not in run("watch")[2]
 
 
+def test_the_last_known_keys_are_marked_in_the_output(client: FakeClient, run: Run) -> None:
+    client.events = [event(57, is_reset=True, is_stale=True), event(60, is_reset=True)]
+    _, output, notes = run("watch", "--after", "0")
+    assert output == "57\treset\tstale\n60\treset\n"
+    assert notes.endswith("raftpi: a majority is back\n")
+
+
 def test_a_program_does_not_run_for_the_last_known_keys(
     client: FakeClient, run: Run, tmp_path: Path
 ) -> None:
