@@ -232,6 +232,8 @@ class AccessControl:
         if holder is not None and is_log_in:
             cookie = cookie_with(secret, is_encrypted=scope["scheme"] == "https")
             raise GuardResponse(303, "", {b"location": b"/", b"set-cookie": cookie})
+        if holder is not None and scope["path"] == LOGIN_PATH and method == "GET":
+            raise GuardResponse(303, "", {b"location": b"/"})
         if holder is not None:
             return holder
         if scope["path"] == HEALTH:
@@ -241,8 +243,10 @@ class AccessControl:
         reason = INVALID_TOKEN if secret else "no token"
         if not is_log_in and not (method == "GET" and b"text/html" in headers.get(b"accept", b"")):
             raise GuardResponse(401, reason, {b"www-authenticate": b"Bearer"})
+        # Over plain http, browsers do not say where a request comes from.
+        may_be_link = headers.get(b"sec-fetch-site", b"cross-site") == b"cross-site"
         page = login_page(
-            comes_by_link=headers.get(b"sec-fetch-site") == b"cross-site", was_wrong=is_log_in
+            reloads=may_be_link and not secret and scope["path"] == "/", was_wrong=is_log_in
         )
         policy = {b"content-security-policy": LOGIN_POLICY, b"www-authenticate": b"Bearer"}
         raise GuardResponse(401, reason if secret else "", policy, page)
@@ -526,7 +530,7 @@ _PAGE = (
     'name="token" type="password" autocomplete="current-password" required autofocus>'
     "<button>Log in</button></form>{}</main></html>"
 )
-_RELOAD = '<meta http-equiv="refresh" content="0">'
+_RELOAD = f'<meta http-equiv="refresh" content="0; url={LOGIN_PATH}">'
 _WRONG = '<p role="alert">This token is not valid.</p>'
 LOGIN_POLICY = (
     f"default-src 'none'; style-src 'sha256-{b64encode(sha256(_STYLE.encode()).digest()).decode()}'"
@@ -534,15 +538,14 @@ LOGIN_POLICY = (
 ).encode()
 
 
-def login_page(*, comes_by_link: bool, was_wrong: bool) -> bytes:
+def login_page(*, reloads: bool, was_wrong: bool) -> bytes:
     """Return the login page. It needs no script, and does not show which cluster is behind it.
 
     After a click on a link of another website, the browser does not send the cookie, because it is
-    SameSite=Strict. The page then reloads itself, and that request has the cookie.
+    SameSite=Strict. A page that `reloads` goes on to LOGIN_PATH. That request has the cookie, and
+    can only lead to the dashboard: a link must not start anything else, such as a backup.
     """
-    page = _PAGE.format(
-        _RELOAD if comes_by_link else "", _STYLE, LOGIN_PATH, _WRONG if was_wrong else ""
-    )
+    page = _PAGE.format(_RELOAD if reloads else "", _STYLE, LOGIN_PATH, _WRONG if was_wrong else "")
     return page.encode()
 
 
@@ -598,7 +601,9 @@ def is_known(host: str, names: frozenset[str], scope: Scope) -> bool:
 def is_cross_site(method: str, headers: Mapping[bytes, bytes], scope: Scope) -> bool:
     """Return whether a page of another website sent the request. Links to the gateway are allowed.
 
-    https://www.w3.org/TR/fetch-metadata/ describes the headers Sec-Fetch-*.
+    https://www.w3.org/TR/fetch-metadata/ describes the headers Sec-Fetch-*. Browsers omit them over
+    plain http, except to localhost. Then Origin shows every request that can change something, or
+    whose answer a script can read. The policies in HEADERS keep pages from embedding the others.
     """
     site = headers.get(b"sec-fetch-site", b"none")
     if site == b"same-origin":

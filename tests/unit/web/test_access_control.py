@@ -136,15 +136,34 @@ def test_the_login_page_reveals_nothing(protected: ProtectedApplication) -> None
     assert "'unsafe" not in reply.headers["content-security-policy"]
 
 
-def test_after_a_link_from_another_site_the_login_page_reloads_itself(
-    protected: ProtectedApplication,
+PAGE = {"sec-fetch-mode": "navigate", "sec-fetch-dest": "document"}
+LINK = PAGE | {"sec-fetch-site": "cross-site"}
+
+
+@pytest.mark.parametrize(
+    ("path", "headers", "reloads"),
+    [
+        ("/", {}, True),  # plain http
+        ("/", LINK, True),
+        ("/", PAGE | {"sec-fetch-site": "none"}, False),
+        ("/", {"cookie": "raftpi_token=removed"}, False),
+        ("/login", {}, False),
+        ("/v1/backup", {}, False),
+        ("/v1/backup", LINK, False),
+    ],
+)
+def test_only_a_link_to_the_dashboard_is_loaded_again_with_the_cookie(
+    protected: ProtectedApplication, path: str, headers: dict[str, str], reloads: bool
 ) -> None:
-    """Only the second request has the cookie, because it is SameSite=Strict."""
-    headers = {"accept": "text/html", "sec-fetch-mode": "navigate", "sec-fetch-dest": "document"}
-    linked = protected.ask("GET", "/", headers=headers | {"sec-fetch-site": "cross-site"})
-    again = protected.ask("GET", "/", headers=headers | {"sec-fetch-site": "same-origin"})
-    assert b"refresh" in linked.body
-    assert b"refresh" not in again.body
+    reply = protected.ask("GET", path, headers={"accept": "text/html"} | headers)
+    assert reply.status == 401
+    assert (b'"refresh" content="0; url=/login"' in reply.body) == reloads
+
+
+def test_the_login_page_sends_a_user_on_to_the_dashboard(protected: ProtectedApplication) -> None:
+    reply = protected.ask("GET", "/login", headers={"cookie": f"raftpi_token={protected.read}"})
+    assert (reply.status, reply.headers["location"]) == (303, "/")
+    assert protected.application.requests == []
 
 
 def test_the_cookie_is_hidden_from_scripts_and_other_sites(protected: ProtectedApplication) -> None:
@@ -204,9 +223,6 @@ def test_only_known_host_names_are_accepted(
 def test_an_ipv4_address_is_accepted_on_a_listener_for_ipv6(local: AccessControl) -> None:
     server = ("::ffff:10.0.0.7", 8000)
     assert ask(local, headers={"host": "10.0.0.7:8000"}, server=server).status == 200
-
-
-PAGE = {"sec-fetch-mode": "navigate", "sec-fetch-dest": "document"}
 
 
 @pytest.mark.parametrize(
