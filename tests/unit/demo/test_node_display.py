@@ -76,7 +76,13 @@ def test_a_log_line_contains_no_times() -> None:
     shown = display(make_status(2))
     assert shown.led == FOLLOWER
     line = log_line(shown)
-    for wanted in ("pi1", "● green", "follower", "term 4", "log 10/12", "commit 10", "peers 1 3"):
+    for wanted in ("pi1", "● green", "follower", "term 4", "log 10/12", "commit 10"):
         assert wanted in line
     later = display(make_status(2), age_us=50_000)
     assert log_line(later) == line
+
+
+def test_only_the_line_of_the_leader_has_its_peers() -> None:
+    follower = display(make_status(2))
+    assert log_line(replace(follower, contacts=follower.contacts[:1])) == log_line(follower)
+    assert log_line(replace(follower, role="leader")).endswith("peers 1 3")
