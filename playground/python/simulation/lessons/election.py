@@ -59,8 +59,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, (2, *VOTERS), 3)
     yield (
         "All running nodes follow pi2. Remember: a node has one vote in each term, and a leader "
-        "needs a majority, so a term has at most one leader (paper 5.2). Try: start pi1, and "
-        "watch its term."
+        "needs a majority, so a term has at most one leader (paper 5.2). Try: start pi1, press "
+        "Play, and watch its term."
     )
 
 

@@ -22,10 +22,16 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("figure-2 on")
     elect_pi1(run)
     yield (
+        "A single board can fail, so five boards, the nodes, keep the same data. They must agree "
+        "on every change and on its order, or one would say that the heating is on, and another "
+        "that it is off. So they elect a leader, which decides the order."
+    )
+    run.run_to(run.now_us + 500)
+    yield (
         "Raft divides time into terms, and each term has at most one leader. pi1 leads term 2. "
         "The ring around a follower is its election timer. Each heartbeat of pi1 restarts it."
     )
-    run.run_to(run.now_us + 1000)
+    run.run_to(run.now_us + 500)
     run.act("timeout 3")
     yield (
         "We let the timer of pi3 expire, as if no heartbeat had come. pi3 becomes a candidate: it "
@@ -53,7 +59,7 @@ def script(run: LiveRun) -> Iterator[str]:
     yield (
         "All follow pi3. Remember: a newer term ends the older one, and a majority of the votes "
         "makes a leader (paper 5.2). Try: choose the next leader. Click a follower, let its timer "
-        "expire, and play."
+        "expire, and press Play."
     )
 
 

@@ -58,8 +58,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: progress(run, 3, 1).match_index == 6)
     yield (
         "All logs are equal. Remember: the leader goes back to the last entry that both logs "
-        "share, and replaces the rest; it never deletes its own entries (paper 5.3). Try: unplug "
-        "pi3, write to it, and plug it in after the election."
+        "share, and replaces the rest; it never deletes its own entries (paper 5.3). Try: pull "
+        "the cable of pi3, write to it, and press Play. When another node leads, plug it in."
     )
 
 

@@ -58,7 +58,8 @@ def script(run: LiveRun) -> Iterator[str]:
     yield (
         f"After a needless election, pi{leader} leads term {state(run, leader).current_term}. "
         "Remember: with pre-vote, a node starts an election only if a majority would vote for it "
-        "(thesis 9.6). Try: switch pre-vote on, and let the timer of a follower expire."
+        "(thesis 9.6). Try: switch pre-vote on, let the timer of a follower expire, and press "
+        "Play."
     )
 
 

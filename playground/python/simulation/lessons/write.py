@@ -48,8 +48,9 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, FOLLOWERS, 3)
     yield (
         "A heartbeat has told the followers that entry 3 is committed. Remember: a write is "
-        "confirmed only when a majority has it on disk (paper 5.3). Try: kill two followers and "
-        "write, then kill a third and write again."
+        "confirmed only when a majority has it on disk (paper 5.3). Try: kill two followers, "
+        "write, and press Play. When that write is committed, kill a third follower and write "
+        "again."
     )
 
 
@@ -61,6 +62,8 @@ LESSON = Lesson(
     script=script,
     difference=(
         "In the paper, a heartbeat is an empty AppendEntries. In raftpi it is a message of its "
-        "own, and the leader sends before its own sync (thesis 10.2.1)."
+        "own, and the leader sends before its own sync (thesis 10.2.1). In Figure 2, the next "
+        "index advances with the answer. Here it does when an entry is sent, so that the leader "
+        "can send more without waiting (thesis 10.2.2)."
     ),
 )

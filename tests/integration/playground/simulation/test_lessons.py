@@ -1,4 +1,4 @@
-"""Each caption of a lesson is true at its time, and so is what it suggests to try."""
+"""Each caption of a lesson is true at its time. test_tasks.py does what it suggests to try."""
 
 import re
 from itertools import pairwise
@@ -71,7 +71,10 @@ def test_a_script_fails_if_its_condition_does_not_come():
 
 def test_figure_2():
     assert next(iter(LESSONS)) == "figure-2"
-    start, expired, asked, voted, elected, end = moments("figure-2")
+    why, start, expired, asked, voted, elected, end = moments("figure-2")
+
+    assert why.says("five boards", "must agree", "elect a leader")
+    assert why.each("leader") == dict.fromkeys(ALL, 1)
 
     assert start.says("pi1 leads term 2")
     assert start.leaders() == start.after("figure-2 off", "timeout 3").leaders() == {1: 2}
@@ -94,8 +97,6 @@ def test_figure_2():
 
     assert end.says("All follow pi3", "Try: choose the next leader")
     assert end.each("leader") == dict.fromkeys(ALL, 3)
-    for node in (1, 2, 4, 5):
-        assert end.after(f"timeout {node}").leaders() == {node: 4}
 
 
 def test_election():
@@ -147,8 +148,6 @@ def test_election():
     assert end.says("All running nodes follow pi2", "Try: start pi1")
     assert end.each("leader") == {2: 2, 3: 2, 4: 2, 5: 2}
     assert end.nodes[1]["term"] == 2
-    tried = end.after("start 1")
-    assert (tried.nodes[1]["term"], tried.leaders()) == (3, {2: 3})
 
 
 def test_write():
@@ -163,6 +162,10 @@ def test_write():
     assert asked.log(1) == [*FIRST_ENTRIES, (2, "x=1")]
     assert asked.nodes[1]["durable_index"] == 2
     assert links(asked.sent("AppendEntries")) == [(1, 2), (1, 3), (1, 4), (1, 5)]
+    assert "Here it does when an entry is sent" in LESSONS["write"].difference
+    assert [(next_index, match) for _, next_index, match in asked.nodes[1]["progress"]] == [
+        (4, 2)
+    ] * 4
 
     assert appended.says("checked that its entry 2", "appended entry 3", "does not answer yet")
     for message in appended.received("AppendEntries"):
@@ -186,10 +189,6 @@ def test_write():
     assert end.says("A heartbeat has told", "Try: kill two followers")
     assert end.each("commit_index") == dict.fromkeys(ALL, 3)
     assert not end.received("AppendEntries")
-    tried = end.after("kill 4", "kill 5", "write 1 x 2", "kill 3", "write 1 x 3")
-    with_three, with_two = tried.answers()
-    assert "x=2 is committed" in with_three
-    assert "x=3 is refused" in with_two
 
 
 def test_split_vote():
@@ -225,8 +224,6 @@ def test_split_vote():
 
     assert end.says(f"pi{first} is the leader of term 3", "let the timer of another node expire")
     assert end.leaders() == {first: 3}
-    other = first % 4 + 1
-    assert tie.after(f"timeout {other}").leaders() == {other: 3}
 
 
 def test_minority():
@@ -271,9 +268,6 @@ def test_minority():
     assert all(end.log(node) == new_log for node in ALL)
     assert end.each("durable_index") == dict.fromkeys(ALL, 4)
     assert repaired.answers() == end.answers() == []
-    tried = stuck.after("join 1 4", span_us=400_000)
-    assert tried.leaders() == {1: 2}
-    assert tried.answers() == ["hears from pi1: the write of x=1 is committed at index 3"]
 
 
 def test_pre_vote():
@@ -313,7 +307,3 @@ def test_pre_vote():
     ((leader, term),) = end.leaders().items()
     assert end.says(f"pi{leader} leads term {term}", "let the timer of a follower expire")
     assert set(end.each("leader").values()) == {leader}
-    tried = end.after("pre-vote on", f"timeout {leader % 3 + 1}")
-    assert len(tried.received("RequestPreVoteResponse")) == 2
-    assert not granted(tried.received("RequestPreVoteResponse"))
-    assert tried.leaders() == {leader: term}

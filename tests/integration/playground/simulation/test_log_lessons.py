@@ -92,13 +92,9 @@ def test_log_repair():
     answers = [text for text in start.answers() if " x=" in text]
     assert [text.endswith("may be committed or not") for text in answers] == [True] * 3
 
-    assert end.says("All logs are equal", "never deletes its own", "Try: unplug pi3, write to it")
+    assert end.says("All logs are equal", "never deletes its own", "Try: pull the cable")
     assert all(end.log(node) == right for node in ALL)
     assert end.each("durable_index") == dict.fromkeys(ALL, 6)
-    assert end.after("unplug 3", "write 3 y 1", span_us=50_000).log(3) == [*right, (4, "y=1")]
-    tried = end.after("unplug 3", "write 3 y 1", "plug 3", span_us=200_000)
-    (term,) = tried.leaders().values()
-    assert all(tried.log(node) == [*right, (term, "no-op")] for node in ALL)
 
 
 def test_a_power_cut_before_the_repair_is_synced_keeps_the_old_entries():
@@ -232,10 +228,7 @@ def test_snapshot():
     assert data(installed, 3) == {"x": "3", "y": "1"}
     assert installed.after("power 3", "start 3", span_us=0).nodes[3]["snapshot_index"] == 6
 
-    assert end.says("entry 7 with a normal AppendEntries", "start pi3 before the snapshot")
+    assert end.says("entry 7 with a normal AppendEntries")
     (append,) = end.received("AppendEntries")
     assert append["fields"]["entries"] == "entry 7 of term 2 (z=1)"
     assert (end.log(3), progress(end, 1)[3]) == ([(2, "z=1")], (8, 7))
-    tried = start.after("start 3")
-    assert tried.log(3) == start.log(1)
-    assert not tried.sent("InstallSnapshot")
