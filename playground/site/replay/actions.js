@@ -65,8 +65,8 @@ function writeView(moment, act) {
   };
   return html`<form class="write" @submit=${onSubmit}>
     <button>Write to ${moment.recording.nameOf(target.id)}</button>
-    <input aria-label="Key" autocapitalize="off" .value=${draft.key} @input=${(event) => { draft.key = event.target.value; }}> =
-    <input aria-label="Value" autocapitalize="off" .value=${nextValue(moment)} @input=${(event) => { draft.value = event.target.value; }}></form>`;
+    <input aria-label="Key" autocapitalize="off" autocorrect="off" spellcheck="false" .value=${draft.key} @input=${(event) => { draft.key = event.target.value; }}> =
+    <input aria-label="Value" autocapitalize="off" autocorrect="off" spellcheck="false" .value=${nextValue(moment)} @input=${(event) => { draft.value = event.target.value; }}></form>`;
 }
 
 function addButton({ recording, step }, act) {

@@ -42,6 +42,7 @@ async function run(command, path = '/client/submit') {
 // The console
 
 const EXAMPLES = ['SET mode eco', 'GET mode', 'CAS mode eco boost', 'DEL mode', 'LIST'];
+const isRead = (example) => /^(GET|LIST)/.test(example);
 const KEPT_COMMANDS = 20;
 
 /** Say what a token with rights for prefixes may do. */
@@ -81,18 +82,20 @@ customElements.define('raft-console', class extends PageElement {
 
   view() {
     const { write: mayWrite, prefixes } = state.cluster?.can ?? {};
-    const isDisabled = state.isDisconnected || !(mayWrite || prefixes);
-    const notice = mayWrite === false ? 'Only an admin may write.' : '';
+    const isDisabled = state.isDisconnected || !state.cluster;
+    const notice = mayWrite === false ? 'Only an admin may write. You can use GET and LIST.' : '';
+    // On iPads, only spellcheck="false" keeps quotes straight. Curly ones would be part of the key.
     return html`<p class="notice">${prefixes ? describeRights(prefixes) : notice}</p>
       <form class="command" @submit=${this.submit}>
-        <input aria-label="Command" placeholder="SET key value" autocomplete="off" ?disabled=${isDisabled} aria-describedby="help-command">
+        <input aria-label="Command" placeholder=${mayWrite === false && !prefixes ? 'GET key' : 'SET key value'}
+          autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" ?disabled=${isDisabled} aria-describedby="help-command">
         <button ?disabled=${isDisabled}>Run</button>
       </form>
       ${help('command', 'SET key value, GET key, CAS key old new, DEL key, LIST prefix. Put quotes around a key that contains spaces. Committed: a majority has stored it on disk. Failed: nothing was changed. Unknown: no answer came, so the command may or may not have been run.')}
       <p class="row">${(prefixes ? [] : EXAMPLES).map((example) => html`
-        <button ?disabled=${isDisabled} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
+        <button ?disabled=${isDisabled || !(mayWrite || isRead(example))} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
       ${prefixes ? '' : help('example', 'Click on a command to run it.')}
-      <ol class="answers" aria-live="polite" aria-label="Answers">${this.commands.map((entry) => html`<li data-outcome=${entry.outcome}><code>${entry.title}</code> ${this.nextButton(entry)}<br>${describeOutcome(entry)}</li>`)}</ol>`;
+      <ol class="answers" tabindex=${this.commands.length ? 0 : -1} aria-live="polite" aria-label="Answers">${this.commands.map((entry) => html`<li data-outcome=${entry.outcome}><code>${entry.title}</code> ${this.nextButton(entry)}<br>${describeOutcome(entry)}</li>`)}</ol>`;
   }
 });
 

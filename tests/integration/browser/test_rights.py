@@ -18,6 +18,7 @@ from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.web.tokens import add_token, remove_token
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.conftest import DESKTOP
+from tests.integration.browser.dashboard import Dashboard
 from tests.integration.browser.test_login import log_in
 from tests.integration.browser.visit import Visit
 from tests.support.ports import free_port
@@ -108,6 +109,22 @@ def test_the_dashboard_shows_what_the_token_may_read(
     page.screenshot(path=tmp_path / "limited.png", full_page=True)
     remove_token(site.tokens, "attic")
     expect(page.get_by_role("heading", name="Log in")).to_be_visible()
+
+
+def test_a_token_that_may_read_can_use_get_and_list(chromium: Browser, site: Site) -> None:
+    site.client.put("set-points/heat", "21")
+    visit = Visit(chromium, site.url, viewport=DESKTOP)
+    dashboard, page = Dashboard(visit), visit.page
+    log_in(visit, add_token(site.tokens, "class", "read"))
+    expect(dashboard.run("GET set-points/heat")).to_contain_text("set-points/heat = 21")
+    page.get_by_role("button", name="LIST").click()
+    expect(page.locator(".answers li", has_text="LIST")).to_contain_text("set-points/heat = 21")
+    expect(page.get_by_role("button", name="SET mode eco")).to_be_disabled()
+    for value in range(3):  # so many answers that their list has a scroll bar
+        expect(dashboard.run(f"SET set-points/heat {value}")).to_contain_text("Failed")
+    assert site.client.get("set-points/heat").value == b"21"
+    assert accessibility_problems(page) == []
+    visit.close()
 
 
 def test_a_named_origin_works_with_a_token_and_only_so(site: Site, visit: Visit) -> None:
