@@ -105,7 +105,7 @@ function nodeView(scene, node) {
   const centre = layout.centres.get(node.id);
   const hasTimer = node.timer && !isOff(node);
   return html`<button data-node=${node.id} data-color=${led.color} data-role=${roleOf(node)} ?data-active=${recording.steps[toldStep].node === node.id}
-    aria-label=${[name, role, `term ${node.term}`, vote, ...notes].join(', ')} aria-expanded=${selected?.node === node.id}
+    aria-label=${[name, `term ${node.term}`, vote, role, ...notes].join(', ')} aria-expanded=${selected?.node === node.id}
     style=${placeAt(centre)} @click=${() => onSelect?.({ node: node.id })}>
     <svg class="timer" viewBox="0 0 100 100" visibility=${hasTimer ? 'visible' : 'hidden'}>
       <path d="M 23 88.5 A 47 47 0 1 1 77 88.5"/>
@@ -160,8 +160,10 @@ function travelsOf({ recording, step, toldStep, nowUs }) {
 function messageViews(scene) {
   const { layout } = scene;
   const drawn = travelsOf(scene).filter(({ message }) => layout.centres.has(message.from) && layout.centres.has(message.to));
+  const directionOf = ({ message }) => `${message.from} ${message.to}`;
   const views = [];
-  for (const travels of Map.groupBy(drawn, ({ message }) => `${message.from} ${message.to}`).values()) {
+  for (const direction of new Set(drawn.map(directionOf))) {
+    const travels = drawn.filter((travel) => directionOf(travel) === direction);
     const way = wayOf(layout, travels[0].message.from, travels[0].message.to, true);
     const distance = Math.min(MESSAGE_SIZE / Math.abs(way.length), 1 / travels.length);
     let before = Infinity;

@@ -36,6 +36,8 @@ const selection = new Selection(draw);
 let simulator; // a promise, from the first live run on
 let clickedButton;
 
+const openList = () => document.querySelector('dialog[open]');
+
 function tell(notice) {
   state.notice = notice;
   draw();
@@ -51,7 +53,7 @@ async function open(load, note = '') {
   state.isOpening = true;
   selection.close();
   keepAddress(null);
-  document.querySelector(':popover-open')?.hidePopover();
+  openList()?.close();
   tell('');
   await state.player?.stop();
   const source = await load().catch((error) => ({ error }));
@@ -172,12 +174,12 @@ function onKey(event) {
     selection.onKey(event);
     return;
   }
-  if (LESSON_KEYS[key] && player.live?.lesson && !document.querySelector(':popover-open')) {
+  if (LESSON_KEYS[key] && player.live?.lesson && !openList()) {
     event.preventDefault();
     LESSON_KEYS[key](player);
   }
   // Lists and text fields have their own keys, and a button is pressed with the space bar.
-  if (!KEYS[key] || target.matches('select, form input, [popover] *, .journal ol') || (key === ' ' && target.matches('button, [role=button], summary, input:not([type=range])'))) return;
+  if (!KEYS[key] || target.matches('select, form input, dialog, dialog *, .journal ol') || (key === ' ' && target.matches('button, [role=button], summary, input:not([type=range])'))) return;
   event.preventDefault();
   if (!(event.repeat && player.isBusy)) KEYS[key](player);
 }
@@ -185,16 +187,24 @@ function onKey(event) {
 // ---------------------------------------------------------------------------------------------
 // The page
 
+/** A button, and the list that it opens. A click on a link or beside the list closes it. */
+function listView(title, content) {
+  const onClick = ({ target, currentTarget: dialog, clientX: x, clientY: y }) => {
+    const { left, right, top, bottom } = dialog.getBoundingClientRect();
+    const isBeside = target === dialog && (x < left || x > right || y < top || y > bottom);
+    if (isBeside || target.closest('a')) dialog.close();
+  };
+  return html`<button aria-haspopup="dialog" @click=${({ target }) => target.nextElementSibling.showModal()}>${title}</button>
+    <dialog class="panel" aria-label=${title} @click=${onClick}>${content}</dialog>`;
+}
+
 function headerView() {
   const live = state.player?.live;
-  const hidePopover = ({ target, currentTarget }) => target.closest('a') && currentTarget.hidePopover();
   return html`<header><p><a href="./" title="The playground">raftpi</a> Raft in slow motion</p>
     <nav aria-label="Other runs">
-      ${live ? html`<button popovertarget="lessons">Lessons</button>
-        <div id="lessons" class="panel" popover @click=${hidePopover}>${lessonListView(live)}</div>` : ''}
+      ${live ? listView('Lessons', lessonListView(live)) : ''}
       ${!live && !state.isOpening ? html`<a class="button" href=${location.pathname}>Live run and lessons</a>` : ''}
-      <button popovertarget="recordings">Recordings</button>
-      <div id="recordings" class="panel" popover>${recordingListView(openFile)}</div></nav></header>`;
+      ${listView('Recordings', recordingListView(openFile))}</nav></header>`;
 }
 
 const shareView = ({ live, recording }) => html`<section class="share row" aria-label="This run">

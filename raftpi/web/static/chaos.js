@@ -130,7 +130,7 @@ customElements.define('raft-drills', class extends PageElement {
     const reason = obstacle(state);
     return html`<form class="drill" @submit=${this.start}><p class="notice">${reason}</p><fieldset class="drill" ?disabled=${reason}>
       <fieldset class="drill-kinds" aria-label="Fault" aria-describedby="about">${this.catalogue.map(({ name, title }) => html`
-        <label><input type="radio" name="drill" .checked=${name === this.selectedName}
+        <label ?data-checked=${name === this.selectedName}><input type="radio" name="drill" .checked=${name === this.selectedName}
           @change=${() => { this.selectedName = name; this.draw(); }}>${title}</label>`)}</fieldset>
       <p id="about">${this.selected.help}</p>
       ${this.nodeFields()}

@@ -68,7 +68,7 @@ customElements.define('raft-headline', class extends PageElement {
       ${isDisconnected && cluster?.home ? html`<nav aria-label="Dashboards of the other nodes">Go to ${cluster.nodes.map(({ id, name, url }) => (url && id !== cluster.home ? html`
         <a href=${url}>${name}</a> ` : ''))}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
-      <button @click=${toggleColorScheme}>Light / dark</button></p>`;
+      <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button></p>`;
   }
 });
 

@@ -118,11 +118,11 @@ def test_nodes_and_links_tell_their_state(page):
         run.act(action)
     show(page, run)
     assert names(page, "[data-node]") == [
-        "pi1, leader, term 2, vote: pi1",
-        "pi2, off, term 2, vote: pi1",
-        "pi3, follower, term 2, vote: pi1, unplugged",
-        "pi4, follower, term 2, vote: pi1, power cut armed",
-        "pi5, removed, term 2, vote: pi1",
+        "pi1, term 2, vote: pi1, leader",
+        "pi2, term 2, vote: pi1, off",
+        "pi3, term 2, vote: pi1, follower, unplugged",
+        "pi4, term 2, vote: pi1, follower, power cut armed",
+        "pi5, term 2, vote: pi1, removed",
     ]
     assert names(page, "[data-link^='1-']") == [
         "Link between pi1 and pi2",
@@ -165,7 +165,7 @@ def test_a_timer_runs_down_and_a_candidate_counts_the_votes_that_arrived(page):
     for count, votes in ((4, "1 vote"), (3, "2 votes")):
         assert run.run_until(lambda count=count: len(answers()) == count)
         show(page, run)
-        assert names(page, "[data-node='1']") == [f"pi1, candidate, term 2, {votes}"]
+        assert names(page, "[data-node='1']") == [f"pi1, term 2, {votes}, candidate"]
 
 
 def test_the_legend_has_the_colours_of_the_nodes(page):

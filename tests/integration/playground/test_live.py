@@ -167,7 +167,7 @@ def open_at_last_caption(live: LivePage, name: str) -> None:
 def test_the_task_of_a_lesson_stays_while_it_is_done(live: LivePage) -> None:
     open_at_last_caption(live, "write")
     live.choose(live.node(2), "Kill the process")
-    expect(live.caption).to_contain_text("has ended. Try: kill two followers and write")
+    expect(live.caption).to_contain_text("has ended. Try: kill two followers, write")
 
 
 def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) -> None:
@@ -300,7 +300,7 @@ def test_without_pre_vote_a_timeout_begins_a_new_term(live: LivePage) -> None:
     switch.click()
     expect(switch).not_to_be_checked()
     live.choose(live.node(2), "Let its timer expire")
-    expect(live.node(2)).to_have_accessible_name(re.compile("pi2, candidate, term 3"))
+    expect(live.node(2)).to_have_accessible_name(re.compile("pi2, term 3, .*, candidate"))
     live.slider.press("Home")
     expect(switch).to_be_checked()
 
@@ -312,7 +312,7 @@ def test_with_figure_2_a_teacher_chooses_the_leader(live: LivePage) -> None:
     expect(live.page.get_by_role("switch", name="Pre-vote")).not_to_be_checked()
     live.choose(live.node(2), "Let its timer expire")
     live.play("1/4")
-    expect(live.node(2)).to_have_accessible_name(re.compile("pi2, leader, term 3"))
+    expect(live.node(2)).to_have_accessible_name(re.compile("pi2, term 3, .*, leader"))
     live.pause()
     live.expect_in_address(f"{START_US}=figure-2.on")
     assert in_cpython(live.fragment)["notice"] is None
