@@ -11,8 +11,8 @@ import { loadPython } from './python.js';
 const ANSWER_MS = 300; // how long a window waits for the others; a hidden one answers as fast
 const SETTINGS = 'raftpi playground'; // in localStorage, so that all windows have the same
 
-/** How many nodes the cluster has, and how often the user has started again from nothing. */
-export const settings = { count: 3, run: 1, ...JSON.parse(localStorage.getItem(SETTINGS)) };
+/** How many nodes the cluster has, their timing, and how often the user has started again from nothing. */
+export const settings = { count: 3, timing: 'wired', run: 1, ...JSON.parse(localStorage.getItem(SETTINGS)) };
 export const nodeIds = Array.from({ length: settings.count }, (_, i) => i + 1);
 
 const CLUSTER = `${settings.count}-${settings.run}`;
@@ -24,6 +24,7 @@ enabled = true
 [storage]
 segment_bytes = 1048576
 [cluster]
+timing = "${settings.timing}"
 value_bytes = 65536
 ${nodeIds.map((id) => `[[member]]
 id = ${id}
@@ -39,12 +40,15 @@ const statuses = new BroadcastChannel(`raftpi/${CLUSTER}/status`);
 // ---------------------------------------------------------------------------------------------
 // The nodes of this window
 
-/** For each node that this window runs or will start again: `{ at, worker, restartAt }`. */
+/** For each node that this window runs or will start again: `{ at, worker, isRunning, restartAt }`. */
 const nodes = new Map();
 let python;
 
 /** Whether this window runs the node, or will start it again. */
 export const isHere = (id) => nodes.has(id);
+
+/** Whether all nodes have started in this window, and none was ended since. */
+export const areAllRunningHere = () => nodeIds.every((id) => nodes.get(id)?.isRunning);
 
 /** Return a text for users about a node of this window, or ''. */
 export function noteOn(id) {
@@ -69,6 +73,7 @@ export function start(id) {
   node.worker = new Worker(new URL('node-worker.js', import.meta.url), { type: 'module', name: `pi${id}` });
   node.worker.onmessage = ({ data: { kind, downMs, reason, isTaken, severity, text } }) => {
     if (nodes.get(id) !== node) return;
+    if (kind === 'started') node.isRunning = true;
     if (kind === 'crashed') kill(id, downMs);
     if (kind === 'ended') end(id, isTaken ? '' : reason);
     if (kind === 'log' && severity === 'error') console.warn(`pi${id}: ${text}`);
@@ -78,9 +83,10 @@ export function start(id) {
 }
 
 function terminate(id) {
-  const { worker, timer } = nodes.get(id) ?? {};
-  clearTimeout(timer);
-  worker?.terminate();
+  const node = nodes.get(id) ?? {};
+  clearTimeout(node.timer);
+  node.worker?.terminate();
+  node.isRunning = false;
   statuses.postMessage({ id, gone: true });
 }
 

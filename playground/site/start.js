@@ -19,6 +19,7 @@ try {
   await startCluster(showProgress);
   await import('./static/main.js');
   await import('./story.js');
+  await import('./busy.js');
   await import('./windows.js');
   await import('./pre-vote.js');
 } catch (error) {

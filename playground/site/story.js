@@ -14,7 +14,7 @@ const namesOf = (nodes) => list.format(nodes.map((node) => node.name));
 const verb = (nodes, singular, plural) => `${namesOf(nodes)} ${nodes.length > 1 ? plural : singular}`;
 const inWords = (count) => WORDS[count].toLowerCase();
 const nameOf = (id) => state.cluster.nodes.find((node) => node.id === id).name;
-const isDrillRunning = () => state.drill && !['done', 'ended'].includes(state.drill.phase);
+export const isDrillRunning = () => state.drill && !['done', 'ended'].includes(state.drill.phase);
 /** Return the nodes that neither lead nor follow. */
 const missingNodes = () => state.cluster.nodes.filter(({ lamp }) => !['blue', 'green'].includes(lamp.color));
 

@@ -30,6 +30,8 @@ customElements.define('raft-windows', class extends PageElement {
         <p class="row"><label>Nodes <select @change=${({ target }) => change({ count: Number(target.value) })}>${COUNTS.map((count) => html`
           <option ?selected=${count === settings.count}>${count}</option>`)}</select></label>
         <button @click=${() => change({ run: settings.run + 1 })} aria-describedby="help-anew">Start again from nothing</button></p>
+        ${settings.timing === 'wifi' ? html`<p class="row">The nodes use the slower timing of Wi-Fi.
+          <button @click=${() => change({ timing: 'wired' })}>Use the quick timing</button></p>` : ''}
         ${help('anew', 'Deletes the data of all nodes.')}
         <p><a href=${new URL('../replay.html?recording=rogue', import.meta.url)}>Go through a recorded run, step by step</a></p></section>`;
   }

@@ -60,6 +60,14 @@ START_SIMULATIONS = """async (programs) => {
     worker.postMessage([python, program]);
   })));
 }"""
+# A node gets no processor for longer than the quick timing allows, but not than that of Wi-Fi.
+STALL = """() => {
+  const stall = () => {
+    for (const end = performance.now() + 400; performance.now() < end;);
+    setTimeout(stall, 400 * Math.random());
+  };
+  setTimeout(stall);
+}"""
 SET_MANY = """
 const done = await Promise.all(argument.map((key) => put(key, 'x')));
 return argument.filter((_, i) => done[i]);
@@ -109,6 +117,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     expect_healthy(page)
     page.screenshot(path=tmp_path / f"{display}-start.png")
     expect(page.get_by_role("navigation").get_by_text("raftpi")).to_be_in_viewport()
+    assert page.get_by_text("On a tablet or phone").is_visible() == (display == "phone")
     if display == "light":
         page.get_by_role("button", name="DEL mode").click()
         answer = page.get_by_role("list", name="Answers")
@@ -135,6 +144,38 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     assert page.evaluate("document.documentElement.scrollWidth") == page.viewport_size["width"]  # type: ignore[index]
     page.get_by_role("button", name="Explain").click()
     assert not accessibility_problems(page)
+
+
+@pytest.mark.soak
+def test_a_computer_that_is_too_busy_is_offered_the_slower_timing(visit: Visit) -> None:
+    visitor = visit()
+    page = visitor.page
+    notice = page.get_by_role("alert").filter(has_text="too busy")
+    expect_healthy(page)
+    visitor.run("await put('kept', 'yes')")
+    leader = kill_leader(page)
+    expect(page.get_by_role("region", name="Try it")).to_contain_text(f"{leader} is back")
+    assert not notice.is_visible()
+
+    def stall_the_nodes() -> None:
+        for worker in page.workers:
+            if worker.url.endswith("node-worker.js"):
+                worker.evaluate(STALL)
+
+    stall_the_nodes()
+    expect(notice.get_by_role("link", name="The lessons")).to_be_visible()
+    assert not accessibility_problems(page)
+    with page.expect_navigation():
+        notice.get_by_role("button", name="Use the slower timing of Wi-Fi").click()
+    expect_healthy(page)
+    stall_the_nodes()
+    term = page.locator(".term-dial b").inner_text()
+    assert visitor.run("for (let i = 0; i < 5; i++) await put('a', 'b'); return keysWith('kept')")
+    expect(page.locator(".term-dial b")).to_have_text(term)
+    with page.expect_navigation():
+        page.get_by_role("button", name="Use the quick timing").click()
+    expect_healthy(page)
+    expect(page.get_by_role("button", name="Use the quick timing")).to_have_count(0)
 
 
 @pytest.mark.soak
