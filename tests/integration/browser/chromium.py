@@ -12,9 +12,13 @@ SETTING = "RAFTPI_CHROMIUM"
 PROGRAMS = ("chromium", "chromium-browser", "google-chrome")
 # This name leads to 127.0.0.1, but with plain http the browser treats it like another machine.
 OTHER_MACHINE = "raftpi.test"
+# So do these. For a browser, each of them is another site.
+SCHOOL = "school.test"
+NAMES = (OTHER_MACHINE, SCHOOL, "pi1.local", "pi2.local", "pi3.local")
 # In addition to those of playwright.
 FLAGS = (
-    f"--host-resolver-rules=MAP {OTHER_MACHINE} 127.0.0.1",
+    "--host-resolver-rules=" + ",".join(f"MAP {name} 127.0.0.1" for name in NAMES),
+    "--no-proxy-server",
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
