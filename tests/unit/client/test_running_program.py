@@ -1,6 +1,6 @@
 """A client that stays open, and talks only to the leader, while the other boards are replaced."""
 
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 
 import pytest
@@ -8,6 +8,7 @@ import pytest
 from raftpi.client.core import known_nodes
 from raftpi.client.core.known_nodes import REFRESH_PERIOD_US, KnownNodes
 from raftpi.client.io import connection
+from raftpi.client.io.connection import TRUST_REQUEST_PERIOD_US
 from raftpi.errors import Timeout, Unavailable
 from raftpi.transport.client_protocol import (
     CommandRequest,
@@ -64,6 +65,22 @@ def test_one_call_is_enough_to_go_on_without_the_leader(
         client.put("heating", "on") if call == "put" else client.get("heating")
         fail_leader(boards)
         client.put("heating", "off")
+    assert boards.saved_trust() == boards.trust
+
+
+def test_rare_and_short_calls_get_past_a_leader_that_is_silent(boards, make_client, monkeypatch):
+    def can_read():
+        suspend(monkeypatch, TRUST_REQUEST_PERIOD_US)
+        with suppress(Timeout, Unavailable):
+            return client.get("heating")
+
+    with make_client(boards.nodes[1].endpoint, key=boards.key_file, timeout_s=1) as client:
+        client.put("heating", "on")
+        suspend(monkeypatch, REFRESH_PERIOD_US)
+        client.put("heating", "on")
+        boards.nodes[1].script = lambda *_: SILENCE
+        boards.leader = 2
+        wait_until(can_read, "a read succeeds")
     assert boards.saved_trust() == boards.trust
 
 
