@@ -165,7 +165,8 @@ class SharedWatches:
         """Wait at most `WAIT_S` for changes after `wanted.after`, or for another `is_stale`.
 
         If `wanted.after` is 0, or the history after it is gone, the first event is the state.
-        Raises Refused if that is too large, and Unavailable while the gateway stops.
+        Reading it may take longer. Raises Refused if it is too large, and Unavailable while the
+        gateway stops.
         """
         while True:
             watch = self._find(wanted, is_stale=is_stale)
