@@ -13,6 +13,7 @@ const SETTINGS = 'raftpi playground'; // in localStorage, so that all windows ha
 
 /** How many nodes the cluster has, their timing, and how often the user has started again from nothing. */
 export const settings = { count: 3, timing: 'wired', run: 1, ...JSON.parse(localStorage.getItem(SETTINGS)) };
+export const COUNTS = [3, 5, 7];
 export const nodeIds = Array.from({ length: settings.count }, (_, i) => i + 1);
 
 const CLUSTER = `${settings.count}-${settings.run}`;
@@ -156,7 +157,7 @@ export async function startCluster(onProgress) {
   // Another window may have taken a node meanwhile.
   for (const id of hasOwn ? [ownId] : [...nodes.keys()]) start(id);
   await startGateway();
-  await removeOldData();
+  removeOldData();
 }
 
 /** Simulate an isolated node with and without pre-vote: the result of `compare_terms` in rogue.py. */
@@ -177,9 +178,11 @@ export function change(changes) {
 addEventListener('storage', ({ key }) => key === SETTINGS && location.reload());
 
 /** Delete the databases of all earlier runs. The browser waits until no window uses them. */
-async function removeOldData() {
-  for (const { name } of await indexedDB.databases?.() ?? []) {
-    const [, count, run] = /^raftpi\/(\d+)-(\d+)\//.exec(name) ?? [];
-    if (count && run !== String(settings.run)) indexedDB.deleteDatabase(name);
+function removeOldData() {
+  // By name, because Firefox before 126 cannot list them.
+  for (let run = 1; run < settings.run; run++) {
+    for (const count of COUNTS) {
+      for (let id = 1; id <= count; id++) indexedDB.deleteDatabase(`raftpi/${count}-${run}/${id}`);
+    }
   }
 }

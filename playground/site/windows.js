@@ -1,8 +1,6 @@
 // Which nodes run in which window, how many there are, and starting again from nothing.
-import { change, end, isHere, nodeIds, settings, start } from './cluster.js';
+import { COUNTS, change, end, isHere, nodeIds, settings, start } from './cluster.js';
 import { help, html, PageElement, redraw, state } from './static/gateway.js';
-
-const COUNTS = [3, 5, 7];
 
 function toggle(id) {
   if (isHere(id)) end(id);

@@ -36,7 +36,7 @@ function captionView(player) {
   // One button for all, so that it keeps the focus to the end.
   let label = isPlaying ? 'Skip' : 'Next';
   if (isAtLastCaption(player)) label = nextLesson(live) ? 'Next lesson' : 'Your own run';
-  return html`<h2>${live.lesson.title} <small>${captionIndex + 1} of ${captions.length}</small></h2>
+  return html`<h2>${live.lesson.title} <small>step ${captionIndex + 1} of ${captions.length}</small></h2>
     <button aria-label="Previous" title="Previous" aria-disabled=${player.isAtStart} @click=${() => player.previousCaption()}>◀</button>
     <button class="primary" @click=${() => goOn(player)}>${label}</button>
     <p class="caption" aria-live="polite">${captions[captionIndex].text}</p>`;

@@ -189,6 +189,9 @@ def test_without_a_majority_nobody_leads(visit: Visit) -> None:
     # A click can come before the button is disabled. It kills nobody.
     late_click = "(story) => { story.kill(); return story.victims.size; }"
     assert page.get_by_role("region", name="Try it").evaluate(late_click) == 2
+    # The visitor has caused this, so the page does not blame the computer, however long it lasts.
+    many_checks = "(busy) => { for (let i = 0; i < 20; i++) busy.check(); return busy.isBusy; }"
+    assert not page.locator("raft-busy").evaluate(many_checks)
     expect_healthy(page)
 
 
@@ -266,6 +269,8 @@ def test_the_number_of_nodes_can_be_changed_and_all_data_deleted(visit: Visit) -
     expect(page.get_by_role("region", name="Try it").get_by_role("progressbar")).to_be_visible()
     expect_healthy(page)
     assert visitor.run("return await keysWith('old')") == []
+    names = page.evaluate("async () => (await indexedDB.databases()).map(({ name }) => name)")
+    assert not [name for name in names if name.split("/")[1].endswith("-1")]
 
 
 @pytest.mark.soak
