@@ -603,7 +603,8 @@ def is_cross_site(method: str, headers: Mapping[bytes, bytes], scope: Scope) -> 
 
     https://www.w3.org/TR/fetch-metadata/ describes the headers Sec-Fetch-*. Browsers omit them over
     plain http, except to localhost. Then Origin shows every request that can change something, or
-    whose answer a script can read. The policies in HEADERS keep pages from embedding the others.
+    whose answer a script can read. Cross-Origin-Resource-Policy and `frame-ancestors` keep pages
+    from embedding the others.
     """
     site = headers.get(b"sec-fetch-site", b"none")
     if site == b"same-origin":

@@ -8,6 +8,6 @@
   var notice = document.createElement('p');
   notice.className = 'old-browser';
   notice.setAttribute('role', 'alert');
-  notice.textContent = 'This browser is too old for this page. It needs Firefox 115, Chrome or Edge 111, or Safari or iPadOS 16.4, or a later version.';
+  notice.textContent = 'This browser is too old for this page. It needs Firefox 115, Chrome or Edge 112, or Safari or iPadOS 16.4, or a later version.';
   document.body.insertBefore(notice, document.body.firstChild);
 }());
