@@ -83,8 +83,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, NODES, 4)
     yield (
         "Remember: an entry from an earlier term is committed only with one from the leader's own "
-        "term (paper 5.4.2). Try (e): go back to (c), cut the power of pi1, start pi5, and press "
-        "Play. The no-op reaches pi3, so pi5 cannot win, and x=1 stays."
+        "term (paper 5.4.2). Try (e): press ◀ above until (c), cut the power of pi1, start pi5, "
+        "and press Play. The no-op reaches pi3, so pi5 cannot win, and x=1 stays."
     )
 
 

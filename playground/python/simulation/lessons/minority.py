@@ -66,7 +66,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: all(state(run, node).durability.durable_index == 4 for node in MINORITY))
     yield (
         "All logs are equal, and x=1 is gone; it was never confirmed. Remember: only a leader "
-        "with a majority can commit (paper 5.3). Try: go back to the write of x=1 (step 2), "
+        "with a majority can commit (paper 5.3). Try: press ◀ above until step 2, "
         "repair the link between pi1 and pi4, and press Play."
     )
 

@@ -61,8 +61,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: progress(run, 1, 3).match_index == 7)
     yield (
         "pi3 has got entry 7 with a normal AppendEntries. Remember: a snapshot replaces committed "
-        "entries, and is sent only if a follower needs one of them (paper 7). Try: go back to "
-        "step 1, start pi3, and press Play. It now needs no snapshot."
+        "entries, and is sent only if a follower needs one of them (paper 7). Try: press ◀ "
+        "above until step 1, start pi3, and press Play. It now needs no snapshot."
     )
 
 

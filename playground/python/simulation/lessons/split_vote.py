@@ -52,7 +52,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, [first], 2)
     yield (
         f"pi{first} is the leader of term 3. Remember: a split vote only costs time, and random "
-        "timeouts make a second one unlikely (paper 5.2). Try: go back to the tie (step 4), "
+        "timeouts make a second one unlikely (paper 5.2). Try: press ◀ above until step 4, "
         "let the timer of another node expire, and press Play."
     )
 

@@ -113,7 +113,7 @@ def test_split_vote(choice):
     pupil = Pupil("split-vote")
     other = [node for node in ALL[:4] if node not in pupil.moments[-1].leaders()][choice]
     assert pupil.moments[3].says("Each candidate has 2 votes")
-    pupil.goes_back("go back to the tie (step 4)", 4)
+    pupil.goes_back("press ◀ above until step 4", 4)
     pupil.acts("let the timer of another node expire", f"timeout {other}")
     pupil.plays()
     assert pupil.watches().leaders() == {other: 3}
@@ -122,7 +122,7 @@ def test_split_vote(choice):
 def test_minority():
     pupil = Pupil("minority")
     assert pupil.moments[1].says("asked pi1 to write x=1")
-    pupil.goes_back("go back to the write of x=1 (step 2)", 2)
+    pupil.goes_back("press ◀ above until step 2", 2)
     pupil.acts("repair the link between pi1 and pi4", "join 1 4")
     pupil.plays()
     seen = pupil.watches()
@@ -150,7 +150,7 @@ def test_log_repair(click_us):
 def test_figure_8():
     pupil = Pupil("figure-8")
     assert pupil.moments[5].text.startswith("(c)")
-    pupil.goes_back("go back to (c)", 6)
+    pupil.goes_back("press ◀ above until (c)", 6)
     pupil.acts("cut the power of pi1", "power 1")
     pupil.acts("start pi5", "start 5")
     pupil.plays()
@@ -176,7 +176,7 @@ def test_pre_vote(choice):
 
 def test_snapshot():
     pupil = Pupil("snapshot")
-    pupil.goes_back("go back to step 1", 1)
+    pupil.goes_back("press ◀ above until step 1", 1)
     pupil.acts("start pi3", "start 3")
     pupil.plays()
     seen = pupil.watches("It now needs no snapshot")
