@@ -522,18 +522,21 @@ _STYLE = (
     "input,button{font:inherit;display:block;box-sizing:border-box;width:18rem;max-width:90vw;"
     "margin:.5rem 0;padding:.5rem}"
 )
+# People copy the address for others, and only a link to / keeps the login.
+_SCRIPT = "history.replaceState(null,'','/')"
 _PAGE = (
     '<!doctype html><html lang="en"><meta charset="utf-8">'
     '<meta name="viewport" content="width=device-width"><meta name="color-scheme" '
     'content="light dark">{}<title>Log in</title><style>{}</style><main><h1>Log in</h1>'
     '<form method="post" action="{}"><label for="token">Token</label><input id="token" '
     'name="token" type="password" autocomplete="current-password" required autofocus>'
-    "<button>Log in</button></form>{}</main></html>"
+    "<button>Log in</button></form>{}</main><script>{}</script></html>"
 )
 _RELOAD = f'<meta http-equiv="refresh" content="0; url={LOGIN_PATH}">'
 _WRONG = '<p role="alert">This token is not valid.</p>'
 LOGIN_POLICY = (
     f"default-src 'none'; style-src 'sha256-{b64encode(sha256(_STYLE.encode()).digest()).decode()}'"
+    f"; script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
     "; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
 ).encode()
 
@@ -545,8 +548,9 @@ def login_page(*, reloads: bool, was_wrong: bool) -> bytes:
     SameSite=Strict. A page that `reloads` goes on to LOGIN_PATH. That request has the cookie, and
     can only lead to the dashboard: a link must not start anything else, such as a backup.
     """
-    page = _PAGE.format(_RELOAD if reloads else "", _STYLE, LOGIN_PATH, _WRONG if was_wrong else "")
-    return page.encode()
+    reload = _RELOAD if reloads else ""
+    problem = _WRONG if was_wrong else ""
+    return _PAGE.format(reload, _STYLE, LOGIN_PATH, problem, _SCRIPT).encode()
 
 
 def token_in_form(body: bytes) -> bytes:

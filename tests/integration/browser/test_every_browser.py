@@ -121,7 +121,9 @@ def window(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Window]:
 
 def log_in(window: Window, url: str, token: str) -> None:
     window.visit(url)
-    wait_for(window, "location.pathname === '/login' && document.readyState === 'complete'")
+    has_reloaded = "!document.querySelector('[http-equiv=refresh]')"
+    wait_for(window, f"document.readyState === 'complete' && {has_reloaded}")
+    assert window.evaluate("location.pathname") == "/"
     assert not window.evaluate("isSecureContext")
     window.type("#token", token)
     window.click("button")
