@@ -1,5 +1,4 @@
 // Starts the cluster, and then shows the dashboard.
-import { startCluster } from './cluster.js';
 import { keepOffline } from './offline.js';
 
 const [bar, text] = document.querySelector('#loading').children;
@@ -16,6 +15,8 @@ function showProgress(arrived, announced) {
 }
 
 try {
+  // In here, because it fails if the browser allows the site no storage.
+  const { startCluster } = await import('./cluster.js');
   await startCluster(showProgress);
   await import('./static/main.js');
   await import('./story.js');

@@ -63,10 +63,11 @@ customElements.define('raft-headline', class extends PageElement {
   view() {
     const [title, sentence] = summary(state);
     const { cluster, isDisconnected } = state;
+    const others = cluster?.home ? cluster.nodes.filter(({ id, url }) => url && id !== cluster.home) : [];
     document.body.classList.toggle('disconnected', isDisconnected);
     return html`<div role="status"><h1>${title}</h1><p>${sentence}</p><p class="notice">${warning(state)}</p></div>
-      ${isDisconnected && cluster?.home ? html`<nav aria-label="Dashboards of the other nodes">Go to ${cluster.nodes.map(({ id, name, url }) => (url && id !== cluster.home ? html`
-        <a href=${url}>${name}</a> ` : ''))}</nav>` : ''}
+      ${isDisconnected && others.length ? html`<nav aria-label="Dashboards of the other nodes">Go to ${others.map(({ name, url }) => html`
+        <a href=${url}>${name}</a> `)}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
       <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button></p>`;
   }
