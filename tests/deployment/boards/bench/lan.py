@@ -32,9 +32,9 @@ class Lan:
     def connect(self, board: Board) -> None:
         """Connect a new board that is still off. It will use NetworkManager."""
         network.create_cable(board.number)
-        network.remove_addresses(board.number)
         network.connect_to_switch(layout.cable(board.number), SWITCH)
         board.mount_disk()
+        board.forget_network_at_each_boot()
         home_network.enable_network_manager(board)
 
     def start_router(self, subnet: str) -> None:

@@ -13,6 +13,18 @@ from tests.deployment.boards.bench.shell import attempt, run
 from tests.support.waiting import wait_until
 
 NAMESPACES = Path("/run/netns")
+# It prints lines PATH:VALUE. Some of these files cannot be read.
+PRINT_SYSCTLS = "grep -rs . /proc/sys/net/ipv4 /proc/sys/net/ipv6 || true"
+# The loopback device has only addresses with the scope "host".
+RESET = """\
+ip address flush scope global
+ip -4 address flush scope link
+ip -4 route flush table main
+ip -6 route flush proto ra
+({print_sysctls}) | grep -vxFf - /dev/fd/3 3<<'END' |
+{sysctls}END
+while IFS=: read -r path value; do echo "$value" >"$path"; done
+"""
 
 
 def exists(namespace: str) -> bool:
@@ -89,6 +101,16 @@ def power_on(number: int) -> None:
 def remove_addresses(number: int) -> None:
     """Remove all addresses of a board, and with them its routes."""
     _ip(layout.board_namespace(number), "addr", "flush", "dev", "eth0")
+
+
+def reset_script(number: int) -> str:
+    """Return a script for a board's namespace, which outlasts a boot, unlike a real kernel.
+
+    It removes the addresses and routes, and gives the sysctls the values that they have now.
+    """
+    inside = ["ip", "netns", "exec", layout.board_namespace(number)]
+    sysctls = run([*inside, "sh", "-c", PRINT_SYSCTLS])
+    return RESET.format(print_sysctls=PRINT_SYSCTLS, sysctls=sysctls)
 
 
 def change_address(number: int, address: str) -> None:
