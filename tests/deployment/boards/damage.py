@@ -23,6 +23,10 @@ SETTINGS = {
     "truncate -s 150 /etc/raftpi/raftpi.toml": "raftpi.toml has other content",
     f"truncate -s 1200 {UNITS}/raftpi.service": "system/raftpi.service has other content",
 }
+# Every service refuses this file at its next start.
+MISSPELT = {
+    "sed -i /^level/s/info/degub/ /etc/raftpi/raftpi.toml": "raftpi.toml has other content",
+}
 
 
 def damage(faults: dict[Board, dict[str, str]]) -> None:

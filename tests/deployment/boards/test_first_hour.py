@@ -1,6 +1,7 @@
 """A new owner follows HARDWARE_SETUP.md: `make boards` and `make show`, on new virtual boards.
 
-She has OpenSSH's defaults, a key with a passphrase, and sudo with a password.
+She has OpenSSH's defaults, a key with a passphrase, and sudo with a password. She also
+misspells a value on one board, and pulls the plug.
 """
 
 import re
@@ -13,6 +14,7 @@ import pytest
 from tests.deployment.boards import durability
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.damage import MISSPELT, assert_all_named, damage
 from tests.deployment.boards.household import (
     BOARDS,
     GUIDE,
@@ -57,9 +59,13 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     bench: Bench, household: Household, laptop: Laptop
 ) -> None:
     printed = laptop.run(MAKE_BOARDS)
+    faults = {BOARDS[2]: MISSPELT}
+    damage(faults)
     durability.assert_a_cut_changes_no_file(bench, BOARDS)
     durability.boot(BOARDS)
     wait_for_names()
+    assert not is_active(BOARDS[2], GATEWAY)
+    assert_all_named(faults, laptop.run("make boards"))
     wait_for_leader()
     wait_until(lambda: all(is_active(one, GATEWAY) for one in BOARDS), "the gateways listen", 60)
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)

@@ -5,7 +5,7 @@ Tasks work only on what these return, so a board that is in order gets no furthe
 
 import hashlib
 import tomllib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -112,6 +112,38 @@ def differing_units(wanted: Iterable[Table], found: Table) -> list[Table]:
     return differing
 
 
+def units_before_changes(
+    differences: Iterable[Table], changes: Collection[str], awaits_rejoin: bool
+) -> list[Table]:
+    """Return those results of `differing_units` that are corrected before the `changes`.
+
+    `changes` are the services that are still to get their release and settings.
+    """
+    # A service that changes is started with its change, and these two at the end of the run.
+    later = {*changes, "strip", "notify"}
+    if changes:
+        # They refuse a raftpi.toml with a mistake in any section. Every change starts them.
+        later |= {"lamp", "web"}
+    if awaits_rejoin:
+        later.add("daemon")
+    units = list(differences)
+    starting = [one for one in units if one["is_on"] and one["service"] not in later]
+    stopping = [one for one in units if not one["is_on"] and one["service"] != "notify"]
+    return starting + stopping
+
+
+def unit_failures(journals: Iterable[Table]) -> list[str]:
+    """Return the lines that name each failed unit and its reason, from report_units.yml."""
+    lines = []
+    for journal in journals:
+        failure = journal["item"]
+        unit = failure["item"]
+        verb = "start" if unit["is_on"] else "stop"
+        lines.append(f"{unit['name']} does not {verb}: {failure['msg'].strip()}")
+        lines += ["End of its journal:", *journal["stdout_lines"]]
+    return lines
+
+
 def has_members(settings: Table, tables_text: str) -> bool:
     """Return whether a parsed raftpi.toml has just these [[member]] tables."""
     return settings.get("member") == tomllib.loads(tables_text).get("member")
@@ -129,5 +161,7 @@ class FilterModule:
             "raftpi_without_content": without_content,
             "raftpi_permissions": permissions,
             "raftpi_differing_units": differing_units,
+            "raftpi_units_before_changes": units_before_changes,
+            "raftpi_unit_failures": unit_failures,
             "raftpi_has_members": has_members,
         }

@@ -40,15 +40,12 @@
         msg: >-
           raftpi does not start on {{ inventory_hostname }} with its present release and settings. It gets those of
           the inventory next.
+      when: raftpi_changes != []
 
-# A service that changes is started with its change. The strip and the regular check start at the end.
 - name: Start, enable and stop units
   ansible.builtin.import_tasks: apply_units.yml
   vars:
-    raftpi_started_later: "{{ ['strip', 'notify', 'daemon'] if raftpi_awaits_rejoin else ['strip', 'notify'] }}"
-    raftpi_units_now: >-
-      {{ raftpi_unit_differences | selectattr('is_on') | rejectattr('service', 'in', raftpi_changes + raftpi_started_later)
-      + raftpi_unit_differences | rejectattr('is_on') | rejectattr('service', 'equalto', 'notify') }}
+    raftpi_units_now: "{{ raftpi_unit_differences | raftpi_units_before_changes(raftpi_changes, raftpi_awaits_rejoin) }}"
 
 - name: Note that a new board is complete
   ansible.builtin.set_fact:
