@@ -94,7 +94,8 @@ def _play(
     """Run the playbooks, and return the states after them."""
     print(f"This can take some minutes. Ansible's output goes to {paths.LOG}.")
     changes = [session.ansible.play(name, [*options, *WITHOUT_VERDICT]) for name in playbooks]
-    if any(changes):
+    # The gateway of a board that was booting may have started meanwhile.
+    if any(changes) or any(one.lacks_dashboard for one in states):
         states = session.ansible.describe([one.board for one in states])
     access.remember_result(states)
     return states

@@ -17,6 +17,9 @@ KEY_REMOVED = """\
 The cluster no longer accepts the key of this computer. To get a new one:
         mv ~/.config/raftpi/client.key ~/.config/raftpi/removed.key
         make boards YES=1"""
+NO_DASHBOARD = """\
+The dashboard on {} is enabled, but does not run. To see why, run there:
+        journalctl -u raftpi-web -n 20"""
 COMMANDS = """\
 Next, type:
     raftpi status                   # in any directory
@@ -63,7 +66,10 @@ def report(
     """Let this computer use the cluster, and return the last lines of `make boards`."""
     source, has_access = (current(states) or states)[0], use_cluster(states)
     parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
-    if dashboards := [member["web"] for member in source.members if "web" in member]:
+    failing = [one for one in current(states) if one.lacks_dashboard]
+    left = [*left, *(NO_DASHBOARD.format(one.wanted.name) for one in failing)]
+    working = [one for one in source.members if one["id"] not in {state.id for state in failing}]
+    if dashboards := [member["web"] for member in working if "web" in member]:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
         if has_access and credentials.token_path().exists():
             parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"

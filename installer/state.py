@@ -81,6 +81,13 @@ class State:
         return "tokens" in self.config.get("web", {})
 
     @property
+    def lacks_dashboard(self) -> bool:
+        """Whether its gateway is enabled, and does not run."""
+        unit = self.survey["units"]["raftpi-web.service"]
+        is_running = unit["ActiveState"] in ("active", "reloading")
+        return unit["UnitFileState"] == "enabled" and not is_running
+
+    @property
     def node_keys(self) -> set[str]:
         """The public keys of all nodes that it trusts."""
         return {node["public"] for node in (self.survey["trusted"] or {}).get("node", [])}

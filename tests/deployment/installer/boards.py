@@ -9,6 +9,7 @@ from installer.state import from_description
 NOW_S = 1_800_000_000
 RELEASE = "0.4.0-aaaa"
 LAPTOP = {"name": "laptop", "role": "admin", "public": "first"}
+RUNNING = {"UnitFileState": "enabled", "ActiveState": "active"}
 
 
 def probe_result(host, locks="", **facts):
@@ -36,7 +37,7 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     new = {"current": "", "has_data": False, "settings": {}, "trusted": None}
     both = {
         "rights": {"is_by_hand": False, "clients": [], "tokens": []},
-        "units": {"raftpi-led.service": {"UnitFileState": "enabled"}},
+        "units": {"raftpi-led.service": RUNNING, "raftpi-web.service": RUNNING},
     }
     record = {"settings": {}, "removed": []} | (record or {})
     files = {} if is_new else {"status": _status(members), "inventory.json": json.dumps(record)}

@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from installer import credentials, paths, request
+from installer import credentials, next_steps, paths, request
 from installer.apply import apply
 from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
-from tests.deployment.installer.boards import LAPTOP, three
+from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
 
 RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 
@@ -79,3 +79,12 @@ def test_an_unchanged_run_describes_the_boards_once(monkeypatch, is_healthy, las
     ansible.make_boards("pi1.local YES=1")
     assert ansible.make_boards()
     assert ansible.calls == ["probe", "describe", "site", *last]
+
+
+def test_the_last_lines_offer_no_dashboard_that_does_not_run():
+    members = [{"id": n, "web": f"http://pi{n}.local:8000"} for n in (1, 2)]
+    units = {"raftpi-web.service": RUNNING | {"ActiveState": "activating"}}
+    states = [state(1, settings={"node": {"id": 1}, "member": members}), state(2, units=units)]
+    printed = next_steps.report(states, "", [], lambda _: "")
+    assert "Dashboard: http://pi1.local:8000\n" in printed
+    assert "Left to do:\n    The dashboard on pi2 is enabled, but does not run" in printed
