@@ -41,6 +41,16 @@ def test_packages_are_missing_only_if_python_cannot_import_them(
     assert survey.missing_packages(("lamp",)) == []
 
 
+def test_needed_packages_that_apt_may_remove_are_found(tmp_path: Path) -> None:
+    path = tmp_path / "extended_states"
+    assert survey.automatic_packages((), path) == []
+    marks = {"python3-zmq": 0, "python3-msgpack": 1, "python3-uvicorn": 1, "borgbackup": 1}
+    entry = "Package: {}\nArchitecture: arm64\nAuto-Installed: {}\n\n"
+    path.write_text("".join(entry.format(*one) for one in marks.items()))
+    assert survey.automatic_packages((), path) == ["python3-msgpack"]
+    assert survey.automatic_packages(("web",), path) == ["python3-msgpack", "python3-uvicorn"]
+
+
 def test_a_module_may_have_a_missing_parent() -> None:
     assert survey.can_import("json.decoder")
     assert not survey.can_import("no_such_package.daemon")

@@ -31,6 +31,7 @@ def difference_texts(
     `differing_files` and `differing_units`. The two kinds of files are compared here.
     """
     texts = [f"the package {name} is missing" for name in survey["missing_packages"]]
+    texts += [f"apt may remove the package {name}" for name in survey["automatic_packages"]]
     texts += [f"the user {name} is missing" for name in survey["missing_users"]]
     texts += [f"{name} is not in the group raftpi" for name in new_people]
     if not survey["current"]:

@@ -42,7 +42,7 @@
   when: >-
     raftpi_file_differences + raftpi_permission_differences + raftpi_survey.missing_packages + raftpi_survey.missing_users + raftpi_new_people != []
     or not (raftpi_survey.release_ready and raftpi_survey.current and raftpi_survey.node_key) or raftpi_survey.needs_gpio_rule
-    or raftpi_survey.foreign_data != []
+    or raftpi_survey.foreign_data + raftpi_survey.automatic_packages != []
 
 # After an interruption, the next run would find these files unchanged, and not apply them.
 - name: Apply the new files
