@@ -45,7 +45,8 @@ def entry(new: State, others: Sequence[State], *, names_user: bool) -> tuple[Sta
     if new.id and (is_foreign or new.id in listed):
         raise UsageError(
             f"{new.board.host} has raftpi of another cluster, or the id of another board. No board "
-            "was changed.\nIf you no longer need its data, uninstall raftpi there first."
+            "was changed.\nIf you no longer need its data, uninstall raftpi there first. If its "
+            'SD card is a copy, see "A copied SD card" in docs/TROUBLESHOOTING.md.'
         )
     tables = [(member, one) for one in installed for member in one.members]
     used = members.in_files(installed) + members.of_leader(others)

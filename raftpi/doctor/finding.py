@@ -12,6 +12,12 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
+# It begins a remedy that would, on a copy, take the place of the healthy original away.
+UNLESS_COPIED = (
+    'if this SD card is a copy of another board\'s, follow "A copied SD card" in '
+    "docs/TROUBLESHOOTING.md. Otherwise,"
+)
+
 
 class Severity(Enum):
     """How serious a result is. `UNKNOWN` means that the check was not possible."""

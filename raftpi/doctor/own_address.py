@@ -6,7 +6,7 @@ from ipaddress import ip_address
 
 from raftpi.config.file import Config
 from raftpi.config.hosts_file import listen_endpoint
-from raftpi.doctor.finding import CheckResult, HostSystem, advice
+from raftpi.doctor.finding import UNLESS_COPIED, CheckResult, HostSystem, advice
 from raftpi.formats.endpoint import is_mdns, name_in, parse_endpoint
 
 ADDRESS_NAME = "own address"
@@ -53,8 +53,9 @@ def check_own_host_name(config: Config, board: HostSystem) -> list[CheckResult]:
         return []
     text = f"the host name is {host_name}, but the others look for this board as {name}"
     remedy = (
-        f"change it back with `sudo hostnamectl set-hostname {label}`, and restart the board; or "
-        f"write {host_name}.local as its ansible_host into the inventory, and run `make boards`"
+        f"{UNLESS_COPIED} change it back with `sudo hostnamectl set-hostname {label}`, and "
+        f"restart the board; or write {host_name}.local as its ansible_host into the inventory, "
+        "and run `make boards`"
     )
     return [advice(HOST_NAME, text, remedy)]
 

@@ -11,7 +11,15 @@ import zmq
 
 from raftpi import __version__
 from raftpi.config.file import Config, load_config, source_of
-from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok, problem, unknown
+from raftpi.doctor.finding import (
+    UNLESS_COPIED,
+    CheckResult,
+    HostSystem,
+    advice,
+    ok,
+    problem,
+    unknown,
+)
 from raftpi.errors import ConfigurationError, KeyProblem
 from raftpi.formats.endpoint import normal_endpoint, parse_endpoint
 from raftpi.system.paths import expand_home, quoted
@@ -237,8 +245,8 @@ def judge_own(config: Config, path: Path, public: str, trust: Trust) -> CheckRes
         f"the key of {user.replace(':', ' ')}" if user else f"not in {config.security.trusted}"
     )
     remedy = (
-        f'use the right key, or set public = "{public}" for node {config.node.id} in '
-        f"{config.security.trusted} on every board"
+        f'{UNLESS_COPIED} use the right key, or set public = "{public}" for node '
+        f"{config.node.id} in {config.security.trusted} on every board"
     )
     return problem(KEYS_NAME, text, remedy)
 

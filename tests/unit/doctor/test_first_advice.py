@@ -81,6 +81,7 @@ def test_an_address_that_can_be_used_is_not_named(doctor, host):
 def test_a_changed_host_name_is_named(doctor):
     found = doctor("pi1.local", files={HOST_NAME: "attic\n"})["own host name"]
     assert found.text == "the host name is attic, but the others look for this board as pi1.local"
+    assert found.remedy.startswith("if this SD card is a copy")
 
 
 @pytest.mark.parametrize(

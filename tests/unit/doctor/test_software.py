@@ -204,6 +204,7 @@ def test_a_key_that_is_not_in_trusted_toml_is_a_problem(installed: Installed) ->
     finding = only_bad(installed.findings())
     assert f"is not in {installed.trusted}" in finding.text
     assert installed.keys.stranger.public in finding.remedy
+    assert finding.remedy.startswith("if this SD card is a copy")
 
 
 def test_the_key_of_another_board_is_a_problem(installed: Installed) -> None:

@@ -109,8 +109,8 @@ def _check_unique_keys(rows):
         if row["public"] in owners:
             raise ValueError(
                 f"{owners[row['public']]} and {owner} have the same key, but every board and every "
-                "client needs its own. If an SD card was copied, delete /etc/raftpi/keys/node.key "
-                "and /etc/raftpi/client.key on the copy, then run the playbook again"
+                "client needs its own. If a key file was copied to a board, move it away there. "
+                'If an SD card was copied, see "A copied SD card" in docs/TROUBLESHOOTING.md'
             )
         owners[row["public"]] = owner
 

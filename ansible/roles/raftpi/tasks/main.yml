@@ -8,6 +8,14 @@
 - name: Collect information about the board
   ansible.builtin.import_tasks: survey.yml
 
+- name: Check that no SD card is a copy
+  ansible.builtin.fail:
+    msg: "{{ raftpi_copy_lines }}"
+  vars:
+    raftpi_copy_lines: "{{ raftpi_members | raftpi_copied_card_lines(raftpi_surveys) }}"
+  when: raftpi_copy_lines != []
+  run_once: true
+
 - name: Check that the people have accounts
   ansible.builtin.include_tasks: check_people.yml
   when: raftpi_new_people != []
