@@ -12,6 +12,7 @@ from installer import (
     new_hosts,
     new_inventory,
     next_steps,
+    old_addresses,
     paths,
     plan,
     yaml_text,
@@ -67,7 +68,7 @@ def _apply(session: Session) -> bool:
     if text:
         inventory.write(text)
     states = _play(session, states, [*votes] or ["site"])
-    _report(session, states, plan.left_to_do(states))
+    _report(session, states, [*plan.left_to_do(states), *old_addresses.reminders(states)])
     return not (votes and plan.without_vote(states))
 
 

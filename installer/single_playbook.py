@@ -8,6 +8,7 @@ from installer import (
     inventory,
     login,
     next_steps,
+    old_addresses,
     paths,
     plan,
 )
@@ -56,6 +57,8 @@ def run_playbook(session: Session) -> None:
             states = session.ansible.describe(boards)
         access.remember_result(states)
         next_steps.after_playbook(states)
+        for reminder in old_addresses.reminders(states):
+            print(reminder)
     if failure:
         raise failure
 

@@ -25,6 +25,8 @@ class Wanted:
     tokens: Sequence[Table]
     # Absolute, or relative to the playbooks. The file may be missing. "" if there is to be none.
     tokens_path: str
+    # With its prefix length, or "".
+    static_address: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)

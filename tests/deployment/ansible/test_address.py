@@ -100,3 +100,16 @@ def test_all_settings_can_be_put_back() -> None:
     words = address.nmcli_arguments(FOUND, "10.0.0.9/24", "10.0.0.1", ["10.0.0.1"])
     words += address.old_nmcli_arguments(FOUND)
     assert FOUND | dict(zip(words[::2], words[1::2], strict=True)) == FOUND
+
+
+def test_only_the_cable_of_netplan_gets_a_copy_and_its_wifi_a_warning() -> None:
+    own = {"name": "eth0", "ipv4.addresses": "10.0.0.2/24"}
+    same, older = {"ipv4.addresses": "10.0.0.2/24"}, {"ipv4.addresses": "10.0.0.9/24"}
+    cable = own | {"netplan": {"is_cable": True, "copy": same}}
+    wifi = own | {"name": "wlan0", "netplan": {"is_cable": False, "copy": older}}
+    change = ["ipv4.method", "manual"]
+    assert [address.lacks_copy(one, change) for one in (own, cable, wifi)] == [False, True, False]
+    assert not address.lacks_copy(cable, [])
+    assert address.lacks_copy(own | {"netplan": {"is_cable": True, "copy": older}}, [])
+    assert address.address_warning(own) == address.address_warning(cable) == ""
+    assert "wlan0 belongs to netplan" in address.address_warning(wifi)

@@ -131,7 +131,7 @@ def test_the_output_of_nmcli_is_parsed(
 ) -> None:
     answers = {
         "device": "uuid-1\n10.0.0.1\n10.0.0.1 | 10.0.0.3\n",
-        "connection": "manual\n10.0.0.2/24\n10.0.0.1\n\n",
+        "connection": "Wired connection 1\n802-3-ethernet\nmanual\n10.0.0.2/24\n10.0.0.1\n\n",
     }
     monkeypatch.setattr(
         survey, "output", lambda *words: next(answers[word] for word in words if word in answers)
@@ -155,7 +155,7 @@ def test_a_missing_command_has_no_output() -> None:
 @pytest.mark.parametrize("method", ["auto", "shared"])
 def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method):
     wifi = "yes\n802-11-wireless\nwlan0\n"
-    printed = {"show": "home\nother\n", "home": f"{wifi}auto", "other": wifi + method}
+    printed = {"show": "home::a\nother::b\n", "home": f"{wifi}auto", "other": wifi + method}
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert survey.fallbacks() == {"has_second_profile": True, "has_fallback_profile": False}
 
@@ -173,7 +173,8 @@ def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method)
 )
 def test_a_profile_of_another_device_is_no_fallback(monkeypatch, active, other, is_fallback):
     cable = "yes\n802-3-ethernet\n"
-    printed = {"show": f"dhcp:{active}\nother:\n", "dhcp": f"{cable}\nauto", "other": cable + other}
+    listed = f"dhcp:{active}:Wired connection 1\nother::b\ncopy::raftpi-eth0\n"
+    printed = {"show": listed, "dhcp": f"{cable}\nauto", "other": cable + other}
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert set(survey.fallbacks().values()) == {is_fallback}
 

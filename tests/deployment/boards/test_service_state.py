@@ -146,8 +146,6 @@ def laptop(bench: Bench, tmp_path_factory: pytest.TempPathFactory) -> Iterator[L
         LAPTOP.run("apt-get", "install", "-y", *house_clients.PACKAGES, timeout_s=300)
         write_inventory(household.laptop)
         assert_all_is_well(install(household.laptop))
-        # With Debian's NetworkManager, this file would hide the static address after a boot.
-        FIRST.run("sh", "-ec", "rm /etc/netplan/50-cloud-init.yaml; sync /etc/netplan")
         with router_without_dhcp(bench, household, directory / "router.log"):
             yield household.laptop
 

@@ -64,6 +64,30 @@ def old_nmcli_arguments(found):
     return _words({name: value for name, value in found.items() if name.startswith("ipv4.")})
 
 
+def lacks_copy(found, arguments):
+    """Return whether a cable's profile of netplan lacks a copy with its settings.
+
+    `arguments` is the result of `nmcli_arguments`, and counts as applied.
+    """
+    netplan = found.get("netplan")
+    if not netplan or not netplan["is_cable"]:
+        return False
+    return bool(arguments) or any(found[name] != value for name, value in netplan["copy"].items())
+
+
+def address_warning(found):
+    """Return why a new static address may not outlast a boot, or ""."""
+    netplan = found.get("netplan")
+    if not netplan or netplan["is_cable"]:
+        return ""
+    # A copy of this profile would hide a later change of its password.
+    return (
+        f"the profile of {found['name']} belongs to netplan, which may bring DHCP back at a boot. "
+        "Restart the board, and look at `ip address`. If the static address is missing, write it "
+        "into the file in /etc/netplan"
+    )
+
+
 def _words(settings):
     return [word for pair in settings.items() for word in pair]
 
@@ -76,5 +100,7 @@ class FilterModule:
         return {
             "raftpi_interface": interface,
             "raftpi_nmcli_arguments": nmcli_arguments,
+            "raftpi_lacks_copy": lacks_copy,
+            "raftpi_address_warning": address_warning,
             "raftpi_old_nmcli_arguments": old_nmcli_arguments,
         }

@@ -18,6 +18,10 @@
           {{ raftpi_survey.settings.member | default([]) | selectattr('id', 'equalto', raftpi_own_member.id)
           | map(attribute='peer') | map('urlsplit', 'hostname') | list }}
 
+    - name: Let a static address that is already set outlast a boot
+      ansible.builtin.import_tasks: keep_static_address.yml
+      when: raftpi_nmcli_arguments == []
+
 # [all] ends a conditional section before these lines. Installed boards have this marker, so it must
 # not change.
 - name: Make the LED red from power-on

@@ -26,6 +26,7 @@
         name: "{{ raftpi_name | default(inventory_hostname, true) | string }}"
         release: "{{ raftpi_release if raftpi_wheel else '' }}"
         settings: "{{ raftpi_given_settings }}"
+        static_address: "{{ raftpi_static_address | default('', true) | string }}"
         is_insecure: "{{ raftpi_insecure_network | bool }}"
         clients: "{{ raftpi_listed_clients }}"
         tokens_path: "{{ raftpi_tokens_path or raftpi_web_tokens if raftpi_has_token_file else '' }}"
