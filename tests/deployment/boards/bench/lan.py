@@ -37,7 +37,7 @@ class Lan:
         board.forget_network_at_each_boot()
         home_network.enable_network_manager(board)
 
-    def start_router(self, subnet: str) -> None:
+    def start_router(self, subnet: str, pool: tuple[int, int] = (100, 199)) -> None:
         """Serve DHCP for a subnet like "192.168.1", and answer all lookups with "no such name"."""
         self.stop_router()
         _ip(f"address add {subnet}.1/24 dev {SWITCH}")
@@ -50,7 +50,7 @@ class Lan:
             "--no-ping",
             "--dhcp-authoritative",
             "--domain=home.arpa",
-            f"--dhcp-range={subnet}.100,{subnet}.199,12h",
+            f"--dhcp-range={subnet}.{pool[0]},{subnet}.{pool[1]},12h",
             f"--dhcp-option=option:dns-server,{subnet}.1",
         )
         self._router.enter_context(running(dhcp, self._log))
