@@ -110,6 +110,10 @@ def test_only_the_cable_of_netplan_gets_a_copy_and_its_wifi_a_warning() -> None:
     change = ["ipv4.method", "manual"]
     assert [address.lacks_copy(one, change) for one in (own, cable, wifi)] == [False, True, False]
     assert not address.lacks_copy(cable, [])
+    for priority, is_unfinished in ("100", False), ("0", True):
+        copy = same | {"connection.autoconnect-priority": priority}
+        found = own | {"netplan": {"is_cable": True, "copy": copy}}
+        assert address.lacks_copy(found, []) == is_unfinished
     assert address.lacks_copy(own | {"netplan": {"is_cable": True, "copy": older}}, [])
     assert address.address_warning(own) == address.address_warning(cable) == ""
     assert "wlan0 belongs to netplan" in address.address_warning(wifi)

@@ -1,5 +1,7 @@
 """The copy of an SD card is told from its original."""
 
+from uuid import uuid4
+
 import pytest
 
 from tests.deployment.ansible.paths import load
@@ -11,7 +13,7 @@ MEMBERS = [{"host": f"h{n}", "id": n, "name": f"pi{n}"} for n in (1, 2, 3)]
 
 def card(number, key=None, **node):
     key = f"node{number}" if key is None else key
-    return {"node_key": key, "settings": {"node": {"id": number, **node}}}
+    return {"boot_id": uuid4(), "node_key": key, "settings": {"node": {"id": number, **node}}}
 
 
 @pytest.mark.parametrize(("copy", "original"), [(3, 2), (1, 2)])
@@ -30,6 +32,13 @@ def test_the_steps_are_for_the_copy(copy, original):
 )
 def test_other_cards_are_no_copies(third):
     assert copied_card_lines(MEMBERS, {"h2": card(2), "h3": third}) == []
+
+
+def test_a_board_that_answers_for_two_is_no_copy():
+    assert copied_card_lines(MEMBERS, dict.fromkeys(["h2", "h3"], card(2))) == [
+        "The address of pi3 leads to pi2. Nothing was changed.",
+        "Correct `ansible_host` of pi3 in the inventory.",
+    ]
 
 
 def test_swapped_cards_are_no_copies():

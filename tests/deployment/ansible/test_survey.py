@@ -173,8 +173,9 @@ def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method)
 )
 def test_a_profile_of_another_device_is_no_fallback(monkeypatch, active, other, is_fallback):
     cable = "yes\n802-3-ethernet\n"
-    listed = f"dhcp:{active}:Wired connection 1\nother::b\ncopy::raftpi-eth0\n"
+    listed = f"dhcp:{active}:Wired connection 1\nother::raftpi-fallback\ncopy::raftpi-eth0\n"
     printed = {"show": listed, "dhcp": f"{cable}\nauto", "other": cable + other}
+    printed["copy"] = f"{cable}eth0\nmanual"
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert set(survey.fallbacks().values()) == {is_fallback}
 

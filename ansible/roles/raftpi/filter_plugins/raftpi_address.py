@@ -72,7 +72,9 @@ def lacks_copy(found, arguments):
     netplan = found.get("netplan")
     if not netplan or not netplan["is_cable"]:
         return False
-    return bool(arguments) or any(found[name] != value for name, value in netplan["copy"].items())
+    # keep_static_address.yml sets the priority last, so an interrupted copy lacks it.
+    wanted = found | {"connection.autoconnect-priority": "100"}
+    return bool(arguments) or any(wanted[name] != value for name, value in netplan["copy"].items())
 
 
 def address_warning(found):

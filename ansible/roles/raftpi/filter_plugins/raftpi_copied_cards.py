@@ -15,6 +15,9 @@ Leave {original} as it is. On {copy}, set the copied files aside:
     sudo mv -T --backup=numbered /etc/raftpi /etc/raftpi.copied
     sudo mv -T --backup=numbered {data} {data}.copied
 Then `make boards` gives {copy} its own keys, the data and its vote."""
+SAME_BOARD = """\
+The address of {copy} leads to {original}. Nothing was changed.
+Correct `ansible_host` of {copy} in the inventory."""
 
 
 def copied_card_lines(members: Iterable[Table], surveys: Mapping[str, Table]) -> list[str]:
@@ -28,7 +31,9 @@ def copied_card_lines(members: Iterable[Table], surveys: Mapping[str, Table]) ->
         has_same_key = key != "" and key == surveys[original["host"]]["node_key"]
         if has_same_key and node.get("id") == original["id"]:
             data = shlex.quote(node.get("data", "/var/lib/raftpi").rstrip("/"))
-            text = ADVICE.format(copy=copy["name"], original=original["name"], data=data)
+            is_same_board = survey["boot_id"] == surveys[original["host"]]["boot_id"]
+            advice = SAME_BOARD if is_same_board else ADVICE
+            text = advice.format(copy=copy["name"], original=original["name"], data=data)
             lines += text.splitlines()
     return lines
 
