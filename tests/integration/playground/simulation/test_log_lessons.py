@@ -159,7 +159,7 @@ def test_figure_8():
     answers = [text for moment in moments("figure-8") for text in moment.answers()]
     assert answers == ["gets no answer from pi1: the write of x=1 may be committed or not"]
 
-    assert end.says("only with one from the leader's own term", "go back to (c), cut the power")
+    assert end.says("only with one from the leader's own term", "above until (c), cut the power")
     assert max(d.each("commit_index").values()) == 2
     assert end.each("commit_index") == dict.fromkeys(ALL, 4)
     assert all(end.log(node) == [*FIRST_ENTRIES, other, (5, "no-op")] for node in ALL)
