@@ -166,6 +166,7 @@ def test_the_address_of_a_failed_gateway_is_not_printed(
     assert (code, "pi1 has no HTTP gateway" in err) == (0, True)
     assert out.endswith(f"dashboard: {made.node(2).http}\n")
     nodes = json.loads(run("start", "--json")[1])["nodes"]
+    run("stop")
     assert [node["http"] for node in nodes] == [None, made.node(2).http]
 
 

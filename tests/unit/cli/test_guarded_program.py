@@ -19,7 +19,10 @@ from raftpi.cli.guard.guard_processes import _Starter
 from raftpi.cli.guard.guarded_program import Guard, GuardKilled
 from raftpi.system import clock
 from tests import ROOT
+from tests.support.forking import FORKS_WITH_THREADS
 from tests.support.waiting import wait_until
+
+pytestmark = FORKS_WITH_THREADS
 
 FOREVER_US = 60_000_000
 STOP_US = 100_000

@@ -12,7 +12,10 @@ import pytest
 from raftpi.coordination import LockState
 from raftpi.errors import LockTaken, Timeout, Unavailable
 from tests.support.fake_client import FakeClient, FakeLock
+from tests.support.forking import FORKS_WITH_THREADS
 from tests.unit.cli.conftest import Run
+
+pytestmark = FORKS_WITH_THREADS
 
 HELD = LockState(name=b"heater", revision=57, token=57, value=b"pi2", waiting_count=1)
 

@@ -12,7 +12,10 @@ import pytest
 from raftpi.coordination import KeyChange
 from raftpi.errors import Unavailable
 from tests.support.fake_client import FakeClient
+from tests.support.forking import FORKS_WITH_THREADS
 from tests.unit.cli.conftest import Run
+
+pytestmark = FORKS_WITH_THREADS
 
 PUT = KeyChange(key=b"room/a", value=b"two\nlines", revision=57)
 DELETED = KeyChange(key=b"room/b", value=None, revision=57)
