@@ -8,11 +8,6 @@
     nmcli connection clone uuid "$PROFILE" "$COPY"
     nmcli connection modify id "$COPY" connection.interface-name "$DEVICE" connection.autoconnect-priority 100
     sync -f /etc/NetworkManager
-    # Otherwise the original, which has the address too, would be free for a second cable.
-    if [ -z "$(nmcli -g connection.interface-name connection show uuid "$PROFILE")" ]; then
-      nmcli connection modify uuid "$PROFILE" connection.interface-name "$DEVICE"
-      sync -f /etc/netplan
-    fi
   environment:
     PROFILE: "{{ raftpi_own_interface.uuid }}"
     DEVICE: "{{ raftpi_own_interface.name }}"
