@@ -50,8 +50,14 @@ LEFT_OUT = (
     "verification/search",
     "web/static",
     *(f"daemon/{name}.py" for name in ("board_files", "listeners", "main", "socket_loop")),
+    *(f"daemon/{name}.py" for name in ("backups", "check", "crash", "crash_count", "disk_thread")),
+    *(f"daemon/{name}.py" for name in ("low_voltage", "memory", "own_problems")),
+    *(f"one_board/{name}" for name in ("install", "jobs", "network", "rules", "systemd")),
+    *(f"one_board/{name}.py" for name in ("control", "process")),
+    "storage/real_disk.py",
     *(f"transport/{name}.py" for name in ("client_socket", "curve", "peer_sockets", "sockets")),
-    *(f"web/{name}.py" for name in ("access_control", "server")),
+    *(f"transport/{name}.py" for name in ("diagnosis", "status_feed")),
+    *(f"web/{name}.py" for name in ("access_control", "laptop", "private_link", "server")),
 )
 # Parts of the standard library and the packages that nothing here uses, by the beginning of their
 # names. They would make the first visit longer.
