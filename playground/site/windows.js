@@ -15,7 +15,7 @@ function openWindow(id) {
 }
 
 const nodeView = (id) => html`<li class="row"><label><input type="checkbox" .checked=${isHere(id)} @change=${() => toggle(id)}> pi${id}</label>
-  <button @click=${() => openWindow(id)} aria-label="Open a window for pi${id}">Own window</button></li>`;
+  <button @click=${() => openWindow(id)} aria-label="Own window for pi${id}">Own window</button></li>`;
 
 customElements.define('raft-windows', class extends PageElement {
   view() {
