@@ -4,8 +4,6 @@ import hashlib
 import os
 from pathlib import Path
 
-from tests.deployment.boards.bench import network
-
 # What the playbooks and the owner's tasks write. The data of the store is not among it.
 DIRECTORIES = ("/etc", "/opt", "/usr/local", "/usr/lib/sysusers.d", "/usr/lib/tmpfiles.d")
 # NetworkManager may write this at any time.
@@ -34,16 +32,10 @@ def _description(path):
     return status.st_uid, status.st_gid, status.st_mode, content
 
 
-def cut_power(bench, boards):
-    bench.cut_power_and_prove_loss(boards)
-    for board in boards:
-        network.remove_addresses(board.number)
-
-
 def assert_a_cut_changes_no_file(bench, boards):
     """Cut the power, and leave the boards off."""
     before = set().union(*map(installed_files, boards))
-    cut_power(bench, boards)
+    bench.cut_power_and_prove_loss(boards)
     after = set().union(*map(installed_files, boards))
     differing = sorted({one[:2] for one in before ^ after})
     assert not differing, f"{len(differing)} files were not on the cards: {differing[:20]}"

@@ -61,7 +61,7 @@ def _interrupt_dpkg(bench, board, state):
         try:
             wait_until(board.path("/run/slow/waits").exists, f"a package is {state}", 60)
         finally:
-            durability.cut_power(bench, [board])
+            bench.cut_power_and_prove_loss([board])
     journal = board.path("/var/lib/dpkg/updates")
     assert any(state in path.read_text() for path in journal.glob("[0-9]*"))
 
@@ -162,7 +162,7 @@ def timing(site):
 @contextmanager
 def recover(site):
     lost = site.members[1:]
-    durability.cut_power(site.bench, lost)
+    site.bench.cut_power_and_prove_loss(lost)
     site.members = [FIRST]
     yield f"make boards-recover raftpi_lost={','.join(board.name for board in lost)}"
 

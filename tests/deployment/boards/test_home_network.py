@@ -39,7 +39,7 @@ def owner(
         for board in bench.boards():
             cluster.deployment.install_recording_pins(board)
             home_network.enable_network_manager(board)
-            home_network.cut_power(board)
+            board.cut_power()
         bench.power(bench.boards())
         owner = Owner(cluster, directory)
         owner.add_use()
@@ -133,7 +133,7 @@ def test_a_change_that_is_saved_but_not_in_use_is_finished(owner: Owner) -> None
 def test_the_addresses_survive_a_power_cut(owner: Owner) -> None:
     boards = owner.cluster.bench.boards()
     for board in boards:
-        home_network.cut_power(board)
+        board.cut_power()
     for board in boards:
         board.power_on()
     for board in boards:
@@ -152,7 +152,7 @@ def test_avahi_finds_all_boards(owner: Owner) -> None:
 
 
 def reset_kernel(board: Board) -> None:
-    """Do what a boot does on a real board. A virtual one keeps its network namespace."""
+    """Give a running board the kernel's defaults."""
     for name in ("ignore_routes_with_linkdown", "arp_ignore", "arp_announce"):
         board.run("sh", "-c", f"echo 0 >/proc/sys/net/ipv4/conf/all/{name}")
 
@@ -221,9 +221,8 @@ def test_a_leader_without_its_cable_is_replaced_and_returns(owner: Owner, number
 
 def test_wifi_works_after_a_boot_without_the_cable(owner: Owner) -> None:
     board = owner.cluster.board(1)
-    reset_kernel(board)
     network.pull(1)
-    home_network.cut_power(board)
+    board.cut_power()
     owner.cluster.bench.power([board])
     wait_until(lambda: owner.addresses[1] in addresses_of(board), "eth0 has its address", 30)
     wait_until(lambda: ssh.can_log_in(1, WIFI_ADDRESS), "ssh works over Wi-Fi", 30)

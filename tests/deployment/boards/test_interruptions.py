@@ -139,7 +139,7 @@ class Site:
             assert is_time() or terminal.finish() == 0, terminal.text[-6000:]
             time.sleep(delay_s)  # noqa: TID251  # the moment of the fault
             if cuts_power:
-                durability.cut_power(self.bench, boards)
+                self.bench.cut_power_and_prove_loss(boards)
         # The workers have sessions of their own.
         LAPTOP.attempt("pkill", "-KILL", "-f", "bin/ansible-playbook")
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.deployment.boards.bench import home_network, layout
+from tests.deployment.boards.bench import layout
 from tests.deployment.boards.damage import MILD, RELEASE, SETTINGS, assert_all_named, damage
 from tests.deployment.boards.household import (
     BOARDS,
@@ -73,7 +73,7 @@ def test_while_a_board_is_off_only_messages_and_access_change(household):
     wanted = f"{before}    raftpi_notify_command: cat\n"
     inventory.write_text(f"{wanted}    raftpi_keep_journal: true\n")
     laptop.run(f"{RAFTPI} web-token bert --file ansible/web-tokens.toml")
-    home_network.cut_power(THIRD)
+    THIRD.cut_power()
     try:
         printed = laptop.run("make boards YES=1", fails=True)
     finally:
@@ -115,7 +115,7 @@ def test_a_learner_with_a_new_card_does_not_count_for_the_majority_in_a_recovery
         "ssh-keygen -R pi13.local; make boards-site raftpi_timing=slow raftpi_restart_anyway=true\n"
         f"{RAFTPI} transfer pi11 --timeout 60"
     )
-    home_network.cut_power(SECOND)
+    SECOND.cut_power()
     FIRST.attempt("/usr/local/bin/raftpi", "member", "replace", "pi13", "--timeout", "10")
     assert "learner" in THIRD.attempt("/usr/local/bin/raftpi", "status").stdout
     command = "make boards-recover raftpi_lost=pi12,pi13"

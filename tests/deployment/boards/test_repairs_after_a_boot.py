@@ -28,7 +28,6 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
-# The first has its profile from netplan.
 FIRST, SECOND, THIRD = BOARDS
 CONFIG = "/etc/raftpi/raftpi.toml"
 PINS = f"""\

@@ -193,7 +193,7 @@ def a_pulled_cable(bench: Bench) -> AbstractContextManager[None]:
 
 @contextmanager
 def a_power_cut(bench: Bench) -> Iterator[None]:
-    durability.cut_power(bench, [FIRST])
+    bench.cut_power_and_prove_loss([FIRST])
     try:
         yield
     finally:
@@ -203,7 +203,7 @@ def a_power_cut(bench: Bench) -> Iterator[None]:
 @contextmanager
 def a_power_cut_of_all(bench: Bench) -> Iterator[None]:
     """The first board comes last, so that the services move and have a way back."""
-    durability.cut_power(bench, BOARDS)
+    bench.cut_power_and_prove_loss(BOARDS)
     try:
         durability.boot(BOARDS[1:])
         yield

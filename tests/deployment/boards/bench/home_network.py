@@ -40,7 +40,8 @@ def router_command(numbers: Sequence[int]) -> list[str]:
 
 
 def enable_network_manager(board: Board) -> None:
-    """Let a board start NetworkManager when it boots the next time."""
+    """Let a board get its addresses from NetworkManager alone, from its next boot on."""
+    board.forget_network_at_each_boot()
     for unit in image.NETWORK_UNITS:
         board.path(f"/etc/systemd/system/{unit}").unlink()
     board.sync()
@@ -63,9 +64,3 @@ def connect_wifi(board: Board, address: str = "", switch: str = layout.BRIDGE) -
     board.run(*f"nmcli connection add type ethernet ifname wlan0 con-name wifi {settings}".split())
     board.run("nmcli", "connection", "up", "wifi")
     board.sync()
-
-
-def cut_power(board: Board) -> None:
-    """Cut the power of a board, so that it also loses its addresses."""
-    board.cut_power()
-    network.remove_addresses(board.number)

@@ -34,7 +34,6 @@ class Lan:
         network.create_cable(board.number)
         network.connect_to_switch(layout.cable(board.number), SWITCH)
         board.mount_disk()
-        board.forget_network_at_each_boot()
         home_network.enable_network_manager(board)
 
     def start_router(self, subnet: str, pool: tuple[int, int] = (100, 199)) -> None:
