@@ -203,9 +203,9 @@ class Client:
     def ttl(self, key: Text) -> TimeToLive | None:
         """Return the time to live of `key` and what is left of it, or None if it does not exist.
 
-        `ttl_s` and `left_s` of the result are None if the key does not expire. The time begins anew
-        when the lease of the key is renewed. It also does when the leader changes, unless the key
-        was written with a `ttl_s` of more than ten minutes.
+        `ttl_s` and `left_s` of the result are None if the key does not expire. The time begins
+        again when the lease of the key is renewed. It also does when the leader changes, unless the
+        key was written with a `ttl_s` of more than ten minutes.
 
         Raises Refused (also if the leader runs 0.1.0), Timeout, Unavailable and UsageError.
         """
@@ -500,7 +500,7 @@ class Client:
 
         This frees a stuck lock safely. The cluster refuses further renewals, so the holder loses
         the lock before it passes on. The keys of the lease are deleted too. A new leader may count
-        the whole time to live anew. The result is None if the time could not be read, as with a
+        the whole time to live again. The result is None if the time could not be read, as with a
         client key that may not read all keys.
 
         `lease`: a lease or its id, such as `LockState.lease`.

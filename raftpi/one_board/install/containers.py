@@ -44,7 +44,7 @@ def container_warning(unit: str) -> str | None:
         return None
     causes = []
     if not _ENDS_AT_ONCE.search(commands["ExecStopPost"]):
-        causes.append("no ExecStopPost= kills it, so it can outlast the unit")
+        causes.append("no ExecStopPost= kills it, so it can run longer than the unit")
     may_have_policy = _STARTS.search(_RUNS_WITHOUT_POLICY.sub("", start))
     if may_have_policy and not _REMOVES_POLICY.search(before_start):
         causes.append("with a restart policy, Docker starts it again after a power cut")

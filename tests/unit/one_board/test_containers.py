@@ -7,7 +7,7 @@ import pytest
 from raftpi.one_board.install import containers
 from tests.project.docs.blocks import blocks
 
-OUTLASTS = "can outlast the unit"
+OUTLASTS = "can run longer than the unit"
 RESTARTS = "starts it again after a power cut"
 KILL = "ExecStopPost=docker rm --force web"
 

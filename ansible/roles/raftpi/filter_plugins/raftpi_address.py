@@ -78,7 +78,7 @@ def lacks_copy(found, arguments):
 
 
 def address_warning(found):
-    """Return why a new static address may not outlast a boot, or ""."""
+    """Return why a new static address may not survive a boot, or ""."""
     netplan = found.get("netplan")
     if not netplan or netplan["is_cable"]:
         return ""

@@ -8,7 +8,7 @@
   changed_when: false
   check_mode: false
 
-- name: Check that the data will outlast a restart
+- name: Check that the data will survive a restart
   ansible.builtin.assert:
     that: raftpi_data_medium.stdout_lines | last == 'disk'
     fail_msg: >-

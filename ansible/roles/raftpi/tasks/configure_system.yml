@@ -18,7 +18,7 @@
           {{ raftpi_survey.settings.member | default([]) | selectattr('id', 'equalto', raftpi_own_member.id)
           | map(attribute='peer') | map('urlsplit', 'hostname') | list }}
 
-    - name: Let a static address that is already set outlast a boot
+    - name: Let a static address that is already set survive a boot
       ansible.builtin.import_tasks: keep_static_address.yml
       when: raftpi_nmcli_arguments == []
 

@@ -46,10 +46,10 @@
           it did not get the address {{ raftpi_static_address }}.
           {{ ansible_failed_result.stderr | default('Does another device have it? See: journalctl -u NetworkManager', true) }}
 
-- name: Let the static address outlast a boot
+- name: Let the static address survive a boot
   ansible.builtin.import_tasks: keep_static_address.yml
 
-- name: Warn of a static address that may not outlast a boot
+- name: Warn of a static address that may not survive a boot
   ansible.builtin.debug:
     msg: "WARNING: on {{ inventory_hostname }}, {{ raftpi_own_interface | raftpi_address_warning }}"
   when: raftpi_own_interface | raftpi_address_warning != ""
