@@ -17,13 +17,15 @@ REQUIRED = "required"
 CHOICE = "anyOf"
 # Wrong results of a release. A transaction without a body succeeded, and did nothing.
 CORRECTED = ("/v1/transaction / post / required: body is new",)
+# Here a running cluster gives null for what it has not measured or heard yet.
+MEASURED = (" / wear / ", " / report / ", " / peer_delay_us", "GET /v1/events / ")
 
 
 def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -> Iterator[str]:
     """Yield a sentence for each thing of the release that is missing or different today.
 
-    A null in the release stands for any value. With `is_live`, so does a null of today: what a
-    running cluster returns may be an empty list, or a figure that it has not measured yet.
+    A null in the release stands for any value. With `is_live`, a null of today stands for an
+    empty list, or for a figure that a running cluster has not measured yet.
     """
     lost_in = partial(lost, is_live=is_live)
     are_objects = isinstance(released, dict) and isinstance(today, dict)
@@ -45,8 +47,15 @@ def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -
     elif isinstance(released, list) and isinstance(today, list) and len(released) <= len(today):
         for at, (value, other) in enumerate(zip(released, today, strict=False)):
             yield from lost_in(value, other, f"{where} / {at}")
-    elif released != today and released is not None and not (is_live and today is None):
+    elif is_live and today is None and _may_be_unknown(released, where):
+        return
+    elif released != today and released is not None:
         yield f"{where}: was {released!r}, is {today!r}"
+
+
+def _may_be_unknown(released: Any, where: str) -> bool:
+    is_list = isinstance(released, dict) and released.keys() == {"each"}
+    return is_list or any(place in where for place in MEASURED)
 
 
 def _is_wider(name: str, released: Any, today: Any) -> bool:
