@@ -45,8 +45,9 @@ def run_playbook(session: Session) -> None:
     shows_all = bool(request.options) or request.playbook == "demo"
     failure, has_changed = None, True
     try:
+        # Ansible takes the last --limit, which must be the owner's. The play checks raftpi_board.
         has_changed = session.ansible.play(
-            request.playbook, [*request.options, *limit], shows_all=shows_all
+            request.playbook, [*limit, *request.options], shows_all=shows_all
         )
     except UsageError as error:
         # One board that is off is enough for this. The others may have new keys.

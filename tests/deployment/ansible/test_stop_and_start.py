@@ -57,7 +57,7 @@ def calls(directory: Path) -> dict[str, str]:
     [
         pytest.param("", HOSTS, marks=pytest.mark.soak),
         ("-e raftpi_board=all", HOSTS),
-        ("-e raftpi_board=pi3", ("pi3",)),
+        ("-e raftpi_board=pi3 -e raftpi_id=1", ("pi3",)),  # also if the ids are wrong
         ("-e raftpi_board=2 --limit pi1,pi2", ("pi2",)),
         pytest.param("--limit pi2,pi3", ("pi2", "pi3"), marks=pytest.mark.soak),
     ],
