@@ -113,6 +113,7 @@ def test_git_ignores_the_secrets_of_the_manual():
     secrets = ["anna.key", "ansible/web.key", "ansible/web-tokens.toml", "cluster-keys/pi1/a"]
     secrets += ["pico-cluster/a", "raftpi-cluster/a", "keys.jsonl.gz", "ansible/inventory.yml"]
     secrets += ["ansible/web-tokens-2.toml", "ansible/inventory.draft.yml", "ansible/playbook.log"]
+    secrets += ["token.new", "keys.new", "keys-before-recovery.jsonl", "keys-practice.jsonl.gz"]
     ignored = subprocess.check_output(["git", "check-ignore", *secrets], cwd=ROOT, text=True)
     assert ignored.split() == secrets
 
