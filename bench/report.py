@@ -53,10 +53,11 @@ MEMORY = Line(f"memory of a node after {MEMORY_PUT_COUNT:,} writes", "memory")
 IDLE = Line("idle use of one core, with raftpi's LED service", "idle")
 TABLES = {
     "headline": (
-        PUT,
+        Line("one write on a follower's board, simulated Wi-Fi", PUT.row, profile=BOARD),
+        PUT._replace(title="the same beside the leader, without a network"),
         BOARD_READ._replace(title="one linearizable read on a follower's board, simulated Wi-Fi"),
         READ._replace(title="the same beside the leader, without a network"),
-        PUTS_16,
+        PUTS_16._replace(title=f"{PUTS_16.title}, without a network"),
         SILENT_WIFI._replace(title="failover, leader silent, both with 1.5 s, as for Wi-Fi"),
         SILENT_EQUAL._replace(title="the same with 150 ms, as for cables"),
         MEMORY,
