@@ -88,7 +88,8 @@ def _why_no_leader(answered: list[Status], member_count: int) -> str:
             f"no leader, because too many are in doubt: {_members(doubting)}. Each lost its log "
             "once, and has no vote until a leader clears the doubt, even if it has keys again. "
             f"An election needs {majority} votes, so waiting does not help. Save the keys with "
-            "`python3 -m firmware dump`, then start anew: see docs/MICROCONTROLLERS.md"
+            "`python3 -m firmware dump`, then start an empty cluster: see "
+            "docs/MICROCONTROLLERS.md"
         )
     voter_count = len(answered) - len(doubting)
     if voter_count < majority:

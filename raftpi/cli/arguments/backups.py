@@ -35,7 +35,7 @@ def add_backup(commands: Commands) -> None:
 
 RESTORE = """\
 Make a new cluster from a backup, with this board as its only member. Stop the
-daemons of all boards first. The old data is moved to set-aside-1 in the same
+daemons of all boards first. The old data is moved to set-aside-N in the same
 directory; nothing is deleted. Then the other boards join with the commands
 that are printed.
 

@@ -129,7 +129,7 @@ Use this if a data directory cannot be repaired (the daemon ends with exit code
 12), or if a board has a new SD card. With --force, a board also joins a new
 cluster that `raftpi recover` or `raftpi restore` has made on another board.
 
-The old data is moved to set-aside-1 in the same directory; nothing is deleted.
+The old data is moved to set-aside-N in the same directory; nothing is deleted.
 The node starts with an empty directory and a new replica id, receives all data
 from the leader, and then gets its vote back. You can repeat the command if it
 was interrupted."""
