@@ -10,7 +10,7 @@ import pytest
 from tests.project.docs.command_reference import reference
 from tests.project.docs.pages import pages
 
-TARGET = re.compile(r"\braftpi [^`\n]*?(?: > ?|\| tee )([^\s`']+)")
+TARGET = re.compile(r"\braftpi [^`\n]*?(?: > ?|\| tee )([^\s`'>]+)")
 HARMLESS = (".new", ".log", "/dev/null")
 
 
