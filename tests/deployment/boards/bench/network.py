@@ -15,12 +15,14 @@ from tests.support.waiting import wait_until
 NAMESPACES = Path("/run/netns")
 # It prints lines PATH:VALUE. Some of these files cannot be read.
 PRINT_SYSCTLS = "grep -rs . /proc/sys/net/ipv4 /proc/sys/net/ipv6 || true"
-# The loopback device has only addresses with the scope "host".
+# A real boot begins with its links down, and so without link-local IPv6 addresses. If NetworkManager
+# removes those while avahi announces them, avahi can stay silent (avahi/avahi#234).
 RESET = """\
-ip address flush scope global
-ip -4 address flush scope link
+for link in $(ip -brief link | grep -o '^[^@ ]*' | grep -vx lo); do
+    ip link set "$link" down
+    ip address flush dev "$link"
+done
 ip -4 route flush table main
-ip -6 route flush proto ra
 ({print_sysctls}) | grep -vxFf - /dev/fd/3 3<<'END' |
 {sysctls}END
 while IFS=: read -r path value; do echo "$value" >"$path"; done
