@@ -66,7 +66,7 @@ def add_and_remove_a_strip(board: Board) -> None:
 
 def send_notifications(board: Board) -> None:
     (steps,) = blocks(GUIDE, "sh", "notify.toml")
-    as_anna(board, steps.splitlines()[0])
+    as_anna(board, steps.partition("sudoedit")[0])
     settings, message = board.path("/etc/raftpi/notify.toml"), "/var/lib/raftpi-notify/message"
     settings.write_text('command = "ls /home"')  # this fails only in the sandbox
     failed = board.attempt("/usr/local/bin/raftpi", "notify", "--test")

@@ -32,8 +32,15 @@ from tests.deployment.boards.household import (
 )
 from tests.deployment.boards.in_use import MANUAL_ADDRESS, InUse
 from tests.deployment.boards.laptop import PASSWORD, USER, as_user
-from tests.deployment.boards.second_week import RAFTPI, from_page, is_all_well
-from tests.deployment.boards.services import DAEMON, GATEWAY, LED_SERVICE, is_active, main_pid
+from tests.deployment.boards.second_week import RAFTPI, assert_all_is_well, from_page, is_all_well
+from tests.deployment.boards.services import (
+    DAEMON,
+    GATEWAY,
+    LED_SERVICE,
+    is_active,
+    journal,
+    main_pid,
+)
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
@@ -43,7 +50,7 @@ CONFIG = "/etc/raftpi/raftpi.toml"
 DATA = "/var/lib/raftpi"
 OF_A_HOUSEHOLD = {
     "systemctl disable --now raftpi-backup.timer": "raftpi-backup.timer is not enabled",
-    "userdel raftpi-led": "the user raftpi-led is missing",
+    "systemctl stop raftpi-led; userdel raftpi-led": "the user raftpi-led is missing",
     f"gpasswd -d {USER} raftpi": f"{USER} is not in the group raftpi",
     ": > /etc/NetworkManager/conf.d/raftpi.conf": "conf.d/raftpi.conf has other content",
     "rm /etc/avahi/services/raftpi.service": "services/raftpi.service is missing",
@@ -163,7 +170,9 @@ def damage_of_every_kind(household):
     wait_for_verdict(laptop, "a file of raftpi is damaged on pi13")
     pull_the_plug(SECOND, THIRD)
     assert not is_active(THIRD, DAEMON)
-    assert_all_named(faults, laptop.run("make boards"))
+    printed = laptop.run("make boards")
+    assert_all_named(faults, printed)
+    assert_all_is_well(printed)
     assert main_pid(FIRST, DAEMON) == pid
     laptop.run("make boards")
     laptop.assert_no_board_changed()
@@ -187,7 +196,8 @@ def a_damaged_log(household):
     data[40] ^= 0x10  # in the header
     segment.write_bytes(data)
     switch_on([THIRD])
-    assert "raftpi fsck" in doctor(THIRD)
+    assert "journalctl -u raftpi" in doctor(THIRD)
+    wait_until(lambda: "raftpi fsck" in journal(THIRD, DAEMON), "the journal advises fsck", 60, 1)
     assert "raftpi fsck --repair" in THIRD.attempt("raftpi", "fsck", DATA).stdout
     assert "the SD card has damaged" in THIRD.attempt("raftpi", "fsck", "--repair", DATA).stderr
     start_as_advised(THIRD)
@@ -259,14 +269,14 @@ def a_change_while_a_board_is_off(household):
 
     wait_for_verdict(laptop, "pi13 has missed a change")
     inventory.write_text(wanted)
-    laptop.run("make boards")
+    assert_all_is_well(laptop.run("make boards"))
 
 
 def a_removal_from_five_while_a_board_is_off(household):
     laptop, five = household.laptop, (*BOARDS, FOURTH, FIFTH)
 
-    def remove(board, *, fails=False):
-        printed = laptop.run(f"make boards-remove raftpi_board={board.name}", fails=fails)
+    def remove(board):
+        printed = laptop.run(f"make boards-remove raftpi_board={board.name}")
         assert f"Delete {board.name} from the inventory" in printed
         edit_inventory(household, rf"    {board.name}:\n(      .*\n)+", "")
         return " ".join(printed.split())
@@ -276,7 +286,7 @@ def a_removal_from_five_while_a_board_is_off(household):
     names = " ".join(f"{board.name}.local" for board in five)
     laptop.answer(f"make boards BOARDS='{names}'", "y")
     THIRD.cut_power()
-    printed = remove(FIFTH, fails=True)
+    printed = remove(FIFTH)
     assert "pi13 could not be changed" in printed
     assert "Run this playbook again" in printed
     switch_on([THIRD])
@@ -302,7 +312,7 @@ def a_firewall_on_a_new_card(household):
         terminal.wait_for("SSH on pi13, but not TCP port 7101,7201,7301", 60)
         assert terminal.finish() != 0
     firewall("-D")
-    household.laptop.run("make boards YES=1")
+    assert_all_is_well(household.laptop.run("make boards YES=1"))
 
 
 def a_copied_card(household):
