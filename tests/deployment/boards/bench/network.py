@@ -15,8 +15,8 @@ from tests.support.waiting import wait_until
 NAMESPACES = Path("/run/netns")
 # It prints lines PATH:VALUE. Some of these files cannot be read.
 PRINT_SYSCTLS = "grep -rs . /proc/sys/net/ipv4 /proc/sys/net/ipv6 || true"
-# A real boot begins with its links down, and so without link-local IPv6 addresses. If NetworkManager
-# removes those while avahi announces them, avahi can stay silent (avahi/avahi#234).
+# A real boot begins with its links down, and so without link-local IPv6 addresses. If
+# NetworkManager removes those while avahi announces them, avahi can stay silent (avahi/avahi#234).
 RESET = """\
 for link in $(ip -brief link | grep -o '^[^@ ]*' | grep -vx lo); do
     ip link set "$link" down
