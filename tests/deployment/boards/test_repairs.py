@@ -156,7 +156,7 @@ def a_misspelt_value(household):
 def a_typo_that_is_mended_by_hand(household):
     THIRD.run("sh", "-ec", f"sed -i '/^level/s/\"info\"/debug/' {CONFIG}; sync")
     pull_the_plug(THIRD)
-    assert re.search(r"raftpi\.toml.*line \d+", doctor(THIRD))
+    assert re.search(r"raftpi\.toml:\d+: not valid TOML", doctor(THIRD))
     type_on(THIRD, f"sudo sed -i '/^level/s/debug/\"info\"/' {CONFIG}")
     start_as_advised(THIRD)
 
