@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from raftpi import __version__
 from raftpi.config.file import Config
-from raftpi.doctor.dashboard import DASHBOARD_NAME, WEB_UNIT
 from raftpi.doctor.finding import CheckResult, Severity, advice, ok, problem, unknown
 from raftpi.doctor.network import ClusterSurvey
 from raftpi.doctor.own_address import ADDRESS_NAME
@@ -21,16 +20,21 @@ KEY_REMEDY = "run this with sudo, or name a key in RAFTPI_KEY"
 
 
 def judge_cluster(
-    config: Config, survey: ClusterSurvey, shown: Sequence[CheckResult] = ()
+    config: Config,
+    survey: ClusterSurvey,
+    shown: Sequence[CheckResult] = (),
+    stopped_units: Sequence[str] = (),
 ) -> list[CheckResult]:
     """Return the problems of the cluster, except those that the results in `shown` report.
 
     Only the first and most serious result has the name "cluster", by which programs look it up.
+    The advice to start the daemon also names `stopped_units`.
     """
     if survey.error and not survey.may_ask_all:
         return [unknown(CLUSTER_NAME, survey.error, KEY_REMEDY)]
     if survey.error or not survey.statuses:
-        return [problem(CLUSTER_NAME, survey.error or "no node answers", _daemon_remedy(shown))]
+        remedy = _daemon_remedy(shown, stopped_units)
+        return [problem(CLUSTER_NAME, survey.error or "no node answers", remedy)]
     health = assess([*survey.statuses, *survey.offline])
     results = [*_health(config, survey, health.problems, shown), *_versions(survey)]
     results.sort(key=lambda result: result.severity is not Severity.PROBLEM)
@@ -64,12 +68,12 @@ def _health(
         yield advice(CLUSTER_NAME, "needs attention", f"see {names}")
 
 
-def _daemon_remedy(shown: Sequence[CheckResult]) -> str:
+def _daemon_remedy(shown: Sequence[CheckResult], stopped_units: Sequence[str]) -> str:
     advised = {result.name for result in shown if result.severity is Severity.ADVICE}
     if ADDRESS_NAME in advised:
         return f"see `{ADDRESS_NAME}`"
-    # What has stopped the daemon, such as a mistake in raftpi.toml, has often stopped both.
-    units = f"raftpi {WEB_UNIT}" if DASHBOARD_NAME in advised else "raftpi"
+    # What has stopped the daemon, such as a mistake in raftpi.toml, has often stopped these too.
+    units = " ".join(["raftpi", *stopped_units])
     return f"sudo systemctl start {units}; the reason is in the journal: journalctl -u raftpi"
 
 

@@ -1,10 +1,9 @@
 """The check that the HTTP gateway, which serves the dashboard, runs if it is enabled."""
 
 from raftpi.doctor.finding import CheckResult, HostSystem, advice, ok
-from raftpi.doctor.hardware import ASK_SYSTEMD
+from raftpi.doctor.units import RUNNING, WEB_UNIT, state_if_enabled
 
 DASHBOARD_NAME = "dashboard"
-WEB_UNIT = "raftpi-web"
 
 
 def check_dashboard(board: HostSystem) -> list[CheckResult]:
@@ -12,12 +11,10 @@ def check_dashboard(board: HostSystem) -> list[CheckResult]:
 
     The cluster works without it, so this is never a problem.
     """
-    if board.run([*ASK_SYSTEMD, "--property=UnitFileState", WEB_UNIT]) != "enabled":
-        return []
-    state = board.run([*ASK_SYSTEMD, "--property=ActiveState", WEB_UNIT])
+    state = state_if_enabled(board, WEB_UNIT)
     if state is None:
         return []
-    if state in ("active", "reloading"):
+    if state in RUNNING:
         return [ok(DASHBOARD_NAME, f"{WEB_UNIT}.service runs")]
     text = f"{WEB_UNIT}.service is enabled, but does not run ({state})"
     remedy = (

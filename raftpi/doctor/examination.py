@@ -39,6 +39,7 @@ from raftpi.doctor.network import (
 from raftpi.doctor.own_address import check_own_address, check_own_host_name
 from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
 from raftpi.doctor.strip import check_strip
+from raftpi.doctor.units import stopped_units
 from raftpi.formats.units import shown_duration
 from raftpi.health.timings import timing_problems
 from raftpi.raft.configuration import PROFILES, Timing
@@ -99,7 +100,7 @@ def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
         results += compare_timings(config, network.survey.statuses)
         in_use = next((s.timing for s in network.survey.statuses if s.id == config.me.id), "")
         results.append(judge_timing(config.cluster.timing_name, in_use, measured))
-        results += judge_cluster(config, network.survey, results)
+        results += judge_cluster(config, network.survey, results, stopped_units(board))
     return results
 
 

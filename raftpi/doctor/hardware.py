@@ -134,7 +134,11 @@ def judge_gpio(
         )
     if is_stopped:
         text = f"{LED_UNIT}.service does not run, so the status LED does not show the state"
-        return advice(GPIO_NAME, text, f"the reason is in: journalctl -u {LED_UNIT} -n 20")
+        remedy = (
+            f"see the reason with `journalctl -u {LED_UNIT} -n 20`, fix it, and run: "
+            f"sudo systemctl start {LED_UNIT}"
+        )
+        return advice(GPIO_NAME, text, remedy)
     if is_header is None:
         return unknown(GPIO_NAME, "the GPIO chips cannot be read", "run this with sudo")
     return ok(GPIO_NAME, f"{chips[0]}; gpiozero and lgpio are installed")

@@ -34,11 +34,17 @@ def doctor(tmp_path, monkeypatch):
     return run
 
 
-def gateway(file_state, state):
+def gateway(file_state, state, unit="raftpi-web"):
     return {
-        "systemctl show --value --property=UnitFileState raftpi-web": file_state,
-        "systemctl show --value --property=ActiveState raftpi-web": state,
+        f"systemctl show --value --property=UnitFileState {unit}": file_state,
+        f"systemctl show --value --property=ActiveState {unit}": state,
     }
+
+
+def test_the_advice_for_the_daemon_also_starts_the_led_and_the_strip(doctor):
+    led, strip = (gateway("enabled", "failed", unit) for unit in ("raftpi-led", "raftpi-strip"))
+    remedy = doctor(commands=led | strip | gateway("enabled", "active"))["cluster"].remedy
+    assert remedy.startswith("sudo systemctl start raftpi raftpi-led raftpi-strip;")
 
 
 @pytest.mark.parametrize("state", ["failed", "activating", "inactive"])
