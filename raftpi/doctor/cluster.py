@@ -32,11 +32,11 @@ def judge_cluster(
     """
     if survey.error and not survey.may_ask_all:
         return [unknown(CLUSTER_NAME, survey.error, KEY_REMEDY)]
+    start_daemon = _daemon_remedy(shown, stopped_units)
     if survey.error or not survey.statuses:
-        remedy = _daemon_remedy(shown, stopped_units)
-        return [problem(CLUSTER_NAME, survey.error or "no node answers", remedy)]
+        return [problem(CLUSTER_NAME, survey.error or "no node answers", start_daemon)]
     health = assess([*survey.statuses, *survey.offline])
-    results = [*_health(config, survey, health.problems, shown), *_versions(survey)]
+    results = [*_health(config, survey, health.problems, shown, start_daemon), *_versions(survey)]
     results.sort(key=lambda result: result.severity is not Severity.PROBLEM)
     first, *more = results or [_healthy(config, survey)]
     more += [advice(MORE_NAME, note, MORE_VOTERS) for note in health.notes]
@@ -44,14 +44,18 @@ def judge_cluster(
 
 
 def _health(
-    config: Config, survey: ClusterSurvey, problems: Sequence[Problem], shown: Sequence[CheckResult]
+    config: Config,
+    survey: ClusterSurvey,
+    problems: Sequence[Problem],
+    shown: Sequence[CheckResult],
+    start_daemon: str,
 ) -> Iterator[CheckResult]:
     name = config.me.name
     own = next((status for status in survey.statuses if status.id == config.me.id), None)
     if own is None:
         problems = [one for one in problems if one.id != Kind.SILENT.id(name)]
         text = f"the daemon of this board ({name}) does not answer"
-        yield problem(CLUSTER_NAME, text, _daemon_remedy(shown))
+        yield problem(CLUSTER_NAME, text, start_daemon)
     elif not survey.may_ask_all and len(survey.statuses) < len(config.members):
         problems = [one for one in problems if not one.row.needs_all]
         text = f"{name} has {'a' if own.leader else 'no'} leader; "

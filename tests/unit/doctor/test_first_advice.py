@@ -41,10 +41,10 @@ def gateway(file_state, state, unit="raftpi-web"):
     }
 
 
-def test_the_advice_for_the_daemon_also_starts_the_led_and_the_strip(doctor):
-    led, strip = (gateway("enabled", "failed", unit) for unit in ("raftpi-led", "raftpi-strip"))
-    remedy = doctor(commands=led | strip | gateway("enabled", "active"))["cluster"].remedy
-    assert remedy.startswith("sudo systemctl start raftpi raftpi-led raftpi-strip;")
+def test_the_advice_for_the_daemon_also_starts_the_led(doctor):
+    commands = gateway("enabled", "failed", "raftpi-led") | gateway("enabled", "active")
+    remedy = doctor(commands=commands)["cluster"].remedy
+    assert remedy.startswith("sudo systemctl start raftpi raftpi-led;")
 
 
 @pytest.mark.parametrize("state", ["failed", "activating", "inactive"])
