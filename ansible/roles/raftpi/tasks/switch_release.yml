@@ -74,6 +74,13 @@
   ansible.builtin.import_tasks: transfer_leadership.yml
   when: "'daemon' in raftpi_changes and 'address' not in raftpi_changes"
 
+# With a damaged unit, the daemon may have run as root until now.
+- name: Correct the owner of the data
+  ansible.builtin.import_tasks: own_data.yml
+  when: >-
+    not raftpi_is_new and '/etc/systemd/system/raftpi.service'
+    in raftpi_service_files | raftpi_differing_files(raftpi_survey.paths) | map(attribute='dest')
+
 # It reports that it is ready when it has read its data and listens. A new place for backups needs no
 # restart.
 - name: Start raftpi
