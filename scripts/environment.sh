@@ -173,4 +173,6 @@ rm -rf "$venv"
 mkdir -p "$venv"
 printf '%s\n' "$PWD" >"$venv/place"
 "$python" -m venv "$venv" || { rm -rf "$venv"; exit 1; }
-install_packages
+# If the installation fails, the command still says what to run.
+write_command
+install_packages || fail "The packages could not be installed. If this computer has no internet, connect it, and repeat the command."

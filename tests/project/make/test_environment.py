@@ -20,7 +20,7 @@ case "$*" in
     *"import ensurepip"*) [ ! -e {machine}/venv-is-missing ] ;;
     *"%d.%d"*) echo 3.11 ;;
     *purelib*) [ ! -e "$0.is-upgraded" ] ;;
-    scripts/owner_command.py*) ;;
+    scripts/owner_command.py*) touch "$2/bin/raftpi" ;;
     *base_prefix*) cat {machine}/base ;;
     "-m venv "*) echo "venv $3" >>{machine}/asked; mkdir -p "$3/bin"
         cp "$0" "$3/bin/python"; touch "$3/pyvenv.cfg" ;;
@@ -141,6 +141,16 @@ def test_the_command_of_the_owner_stays_without_internet(machine: Machine) -> No
         done = machine.make("boards")
         assert (done.returncode, command.exists()) == (0, True)
         assert "could not be updated" in done.stderr
+
+
+def test_a_renewal_without_internet_says_so_and_leaves_a_command(machine: Machine) -> None:
+    machine.make("boards")
+    (machine.repository / ".venv/bin/python.is-upgraded").touch()
+    machine.add_mark("offline")
+    done = machine.make("boards")
+    assert done.returncode == 1
+    assert "no internet" in done.stderr
+    assert (machine.repository / ".venv/bin/raftpi").exists()
 
 
 def test_a_change_of_pyproject_creates_it_again(machine: Machine) -> None:
