@@ -32,8 +32,8 @@ def check_own_address(config: Config, board: HostSystem) -> list[CheckResult]:
         return []
     text = f"this board does not have {', '.join(sorted(missing))}, which the daemon needs"
     remedy = (
-        "check its cable or Wi-Fi, and give it this address again. To use a new one, see "
-        '"Change an address" in docs/MEMBERS.md'
+        f"{UNLESS_COPIED} check its cable or Wi-Fi, and give it this address again. To use a new "
+        'one, see "Change an address" in docs/MEMBERS.md'
     )
     return [advice(ADDRESS_NAME, text, remedy)]
 

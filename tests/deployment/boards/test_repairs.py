@@ -360,7 +360,13 @@ def a_static_address_with_netplan(household):
     FIRST.run("sh", "-ec", "truncate -s 0 /etc/netplan/*.yaml; sync")
     pull_the_plug(FIRST)
     assert own_address(FIRST) == static
-    household.laptop.run("make boards")
+
+    edit_inventory(household, " +raftpi_static_address: .*\n", "")
+    type_on(FIRST, from_page("OPERATIONS.md", "ipv4.method auto"))
+    pull_the_plug(FIRST)
+    assert own_address(FIRST) != static
+    edit_inventory(household, r"(pi11:\n +ansible_host:) .*", r"\1 pi11.local")
+    household.laptop.run("make boards-readdress")
 
 
 @pytest.mark.parametrize(

@@ -76,6 +76,8 @@ def addresses(*texts):
 def test_a_missing_address_is_named_instead_of_a_start_of_the_daemon(doctor):
     found = doctor("192.168.1.11", commands=addresses("192.168.2.11"))
     assert "does not have 192.168.1.11," in found["own address"].text
+    # A copy of a card with a static address does not get it while the original runs.
+    assert "A copied SD card" in found["own address"].remedy
     assert found["cluster"].remedy == "see `own address`"
 
 
