@@ -106,7 +106,7 @@ install_packages() {
     esac
     # The newest release of a package may have no wheel for this computer, and need a compiler.
     "$venv/bin/python" -m pip -qq --disable-pip-version-check install --prefer-binary "$@" || return
-    write_command
+    write_command || return
     IFS=,
     for included in $extras; do recipe "$included" >"$venv/stamp-$included"; done
 }
