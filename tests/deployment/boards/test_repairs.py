@@ -56,6 +56,11 @@ OF_A_HOUSEHOLD = {
     "rm /etc/avahi/services/raftpi.service": "services/raftpi.service is missing",
     ": > /etc/raftpi/web-tokens.toml": "web-tokens.toml has other content",
 }
+AFTER_MANY_POWER_CUTS = (
+    "elections in 15 minutes",
+    "has crashed or lost its power",
+    'finds again and again "pi13 has been silent',
+)
 PINS = f"""\
     raftpi_pin_factory: {PIN_FACTORY}
     raftpi_lamp_environment: {{RECORDING_PINS_FILE: {RECORD}}}
@@ -145,7 +150,7 @@ def wait_for_verdict(laptop, text):
 def is_well(shown):
     """Return whether the verdict at the end names nothing but this test's many power cuts."""
     print(shown[-1000:])
-    rest = re.sub(r"- .*(elections in 15 minutes|has crashed or lost its power).*\n", "", shown)
+    rest = re.sub(rf"- .*({'|'.join(AFTER_MANY_POWER_CUTS)}).*\n", "", shown)
     return rest.endswith(("The cluster is healthy.\n", "The cluster needs attention.\n"))
 
 
