@@ -1,4 +1,4 @@
-"""The nodes that a client's trusted.toml has gained since the client started."""
+"""The nodes and addresses that a client's trusted.toml has gained since the client started."""
 
 from typing import TYPE_CHECKING
 
@@ -19,9 +19,10 @@ def loaded_nodes(key: "ClientKey | None") -> set[int]:
 
 
 def added_nodes(key: "ClientKey | None") -> dict[int, str]:
-    """Return the client endpoints of the nodes that were not trusted when the key was loaded."""
+    """Return by node id the client endpoints that the file lacked when the key was loaded."""
     if key is None:
         return {}
     key.file.reread()
-    loaded = loaded_nodes(key)
-    return {node.id: node.client for node in key.current_trust.nodes if node.id not in loaded}
+    loaded = {(node.id, node.client) for node in key.trust.nodes}
+    nodes = key.current_trust.nodes
+    return {node.id: node.client for node in nodes if (node.id, node.client) not in loaded}

@@ -131,6 +131,17 @@ def test_a_board_is_found_at_its_new_address(boards: Boards, make_client: MakeCl
     assert boards.saved_trust() == boards.trust
 
 
+def test_a_client_that_has_reached_no_board_follows_the_addresses_in_its_file(boards, make_client):
+    gone = tuple(replace(node, client=closed_endpoint()) for node in boards.trust.nodes)
+    write_trust(boards.trust_file, replace(boards.trust, nodes=gone))
+    with make_client(key=boards.key_file, timeout_s=1) as client:
+        with pytest.raises(Unavailable):
+            client.put("heating", "on")
+        write_trust(boards.trust_file, boards.trust)
+        client.put("heating", "off")
+        assert client.get("heating").value == b"off"
+
+
 @pytest.mark.parametrize(("known_count", "asked_count"), [(1, 1), (2, 0)])
 def test_a_client_with_the_key_of_one_member_fetches_the_others_before_it_needs_them(
     boards, make_client, known_count, asked_count
