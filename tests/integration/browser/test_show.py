@@ -63,6 +63,9 @@ def test_the_page_outlasts_the_leader_and_shows_its_service_move(chromium, clust
                 "services stop", ignore_case=True
             )
             show.terminate()
+            show.stdout.read()
+            # The signal of the fixture would kill a Python that is still ending.
+            assert show.wait() == 0
             expect(dashboard.headline).to_have_text("raftpi show does not answer")
         finally:
             visit.close()
