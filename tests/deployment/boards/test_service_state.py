@@ -298,6 +298,7 @@ def test_the_example_of_0_6_0_goes_back_and_that_of_today_mends_it(
         move(board, "mosquitto")
         subscriber.delay_s(SET_POINT, since_s)
 
+    house.raise_set_point()
     move(BOARDS[1], "mosquitto")
     for board in BOARDS:
         board.path("/etc/mosquitto/conf.d/lan.conf").write_text(BROKER_OF_0_6_0)
