@@ -135,7 +135,7 @@ def first_state(watch, says_stale=False):
                 return event.changes or event.locks
 
 def ask(name):
-    say(name + ": " + " ".join(one.text if one else "nobody" for one in ways[name]()))
+    say(name + ": " + " ".join(one.value.decode() if one else "nobody" for one in ways[name]()))
 
 ways = {{
     "watch": lambda: first_state(client.watch({KEY!r}, after=0), says_stale=True),
