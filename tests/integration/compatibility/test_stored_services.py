@@ -1,4 +1,4 @@
-"""What releases stored for services, jobs, backups and followed files still takes effect.
+"""What releases stored for services, jobs, backups, watches and followed files still takes effect.
 
 The assertions are in the programs of these releases.
 """
@@ -16,7 +16,9 @@ from tests.support.programs import need
 from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
-ARCHIVES = {"2e15bc38": "services.zip", "7891ff25": "wishes.zip", "3bf2fe03": "tasks.zip"}
+# These also have the /etc of a board.
+WITH_A_BOARD = {"2e15bc38": "services.zip", "7891ff25": "wishes.zip", "3bf2fe03": "tasks.zip"}
+ARCHIVES = WITH_A_BOARD | {"a304584a": "watches.zip"}
 ENTER_BOARD = Path(__file__).parent / "own_board" / "enter"
 UNSHARE = ("unshare", "--map-root-user", "--mount", "--net")
 # A zip file keeps no modes.
@@ -38,7 +40,12 @@ def stored(commit: str, tmp_path: Path) -> str:
     if subprocess.run([*UNSHARE, "--time", "true"], check=False).returncode:
         end = pytest.fail if os.environ.get("CI") else pytest.skip
         end("this machine allows no user namespaces, or no time namespaces")
-    unpack(folder_of(commit) / ARCHIVES[commit], tmp_path, "cluster/*/raftpi.toml")
+    unpack(
+        folder_of(commit) / ARCHIVES[commit],
+        tmp_path,
+        "cluster/*/raftpi.toml",
+        "cluster/cluster.json",
+    )
     for name, mode in MODES.items():
         for path in tmp_path.rglob(name):
             path.chmod(mode)
@@ -53,10 +60,10 @@ def test_jobs_crashes_an_unreported_outage_and_an_owed_reload_take_effect(
     TODAY.run(program, "--stored", stored, str(gateway_port))
 
 
-def run_part(program: str, stored: str, part: str) -> None:
-    """Run a part of the program in namespaces, with which all its processes end."""
+def run_part(program: str, stored: str, *part: str) -> None:
+    """Run the program, or a part of it, in namespaces, with which all its processes end."""
     own_processes = (*UNSHARE, "--pid", "--kill-child", "--mount-proc")
-    words = [*own_processes, sys.executable, program, "--stored", stored, part]
+    words = [*own_processes, sys.executable, program, "--stored", stored, *part]
     subprocess.run(words, env=os.environ | {"PYTHONPATH": str(ROOT)}, timeout=600, check=True)
 
 
@@ -77,7 +84,13 @@ def test_the_tasks_of_the_owner_work_with_the_stored_cluster(
     run_part(program, stored, part)
 
 
-@pytest.mark.parametrize("commit", ARCHIVES)
+@pytest.mark.parametrize("commit", ["a304584a"])
+@pytest.mark.soak
+def test_watches_of_the_stored_cluster_say_when_they_are_stale(program: str, stored: str) -> None:
+    run_part(program, stored)
+
+
+@pytest.mark.parametrize("commit", WITH_A_BOARD)
 def test_installed_entries_are_applied_without_a_stop_and_removed_completely(
     program: str, stored: str
 ) -> None:
