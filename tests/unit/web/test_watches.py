@@ -2,8 +2,11 @@
 
 import asyncio
 import json
+import threading
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import closing
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -11,14 +14,17 @@ from starlette.applications import Starlette
 from starlette.testclient import TestClient
 from starlette.types import Message
 
+from raftpi.client import AsyncClient
 from raftpi.command import Delete, Put
 from raftpi.coordination import ExpireLeases, Lock, Transaction, Watch
 from raftpi.errors import RaftpiError, Refused
 from raftpi.kv.history import HISTORY_COUNT
+from raftpi.transport.client_protocol import QueryRequest, StateRequest
 from raftpi.web import live_data, watches
 from raftpi.web.application import end_streams, make_application
 from raftpi.web.large_bodies import DOWNLOADS_BYTES, SMALL_BYTES
 from raftpi.web.live_data import ROW_COUNT, LiveTable
+from tests.support import fake_node
 from tests.support.fake_cluster import FakeClient, FakeCluster
 from tests.unit.web.asgi import scope_of
 
@@ -509,6 +515,92 @@ def test_a_refusal_is_an_event_with_a_long_pause(
         assert stream.take() == [("refused", {"detail": "too large"})]
 
     run(cluster, scenario)
+
+
+# --- with the real client ---
+
+
+@pytest.fixture
+def node():
+    """A scripted node, on which the valve is open since revision 11."""
+    with closing(fake_node.FakeCluster(1)) as made:
+        made.put(b"valve", b"open")
+        yield made.nodes[1]
+
+
+@pytest.fixture
+def node_without_majority(node, monkeypatch):
+    monkeypatch.setattr(watches, "WAIT_S", 1.5)  # so a new watch waits only 1 s for an election
+    node.cluster.leader = 0
+    node.cluster.stale = {1}
+    return node
+
+
+def run_on_node(cluster, node, scenario):
+    async def run_with_client():
+        async with asyncio.timeout(20), AsyncClient(node.endpoint) as client:
+            await scenario(make_application(replace(cluster.gateway, client=client)))
+
+    asyncio.run(run_with_client())
+
+
+def test_a_stream_marks_the_last_known_keys_and_gives_them_no_id(cluster, node_without_majority):
+    async def scenario(app):
+        stream = Caller(app, "/v1/watch?after=0")
+        while b"event: reset" not in stream.body:
+            await asyncio.sleep(0.001)
+        assert b"id: " not in stream.body
+        state = [{"key": "valve", "value": "open", "revision": 11}]
+        assert stream.take() == [
+            ("stale", {"stale": True}),
+            ("reset", {"revision": 11, "changes": state, "stale": True}),
+        ]
+        stream.disconnect()
+        await stream.request
+
+    run_on_node(cluster, node_without_majority, scenario)
+
+
+def test_a_long_poll_does_not_give_the_last_known_value(cluster, node_without_majority):
+    async def scenario(app):
+        poll = Caller(app, "/v1/kv/valve?after=0")
+        await poll.request
+        assert poll.status == 503
+        assert b"the cluster has no majority" in poll.body
+        assert node_without_majority.asked(StateRequest) == 1
+
+    run_on_node(cluster, node_without_majority, scenario)
+
+
+def test_a_request_that_arrives_during_the_read_of_another_gets_a_confirmed_write(cluster, node):
+    has_read, may_answer = threading.Event(), threading.Event()
+    before_write = fake_node.FakeCluster(1)
+
+    def lag(node, request):
+        """Answer the first read late, and apply the write only when a request needs it."""
+        if isinstance(request, QueryRequest) and not has_read.is_set():
+            reply = node.reply(request)
+            has_read.set()
+            may_answer.wait(20)
+            return reply
+        if isinstance(request, StateRequest) and request.revision <= before_write.index:
+            return before_write.nodes[1].reply(request)
+        return None
+
+    async def scenario(app):
+        first = Caller(app, "/v1/kv/valve?after=0")
+        assert await asyncio.to_thread(has_read.wait, 20)
+        node.cluster.put(b"valve", b"closed")
+        later = Caller(app, "/v1/kv/valve?after=0")
+        await settle()
+        may_answer.set()
+        await asyncio.gather(first.request, later.request)
+        assert (first.status, later.status, later.body) == (200, 200, b"closed")
+
+    with closing(before_write):
+        before_write.put(b"valve", b"open")
+        node.script = lag
+        run_on_node(cluster, node, scenario)
 
 
 # --- the tables of the dashboard ---
