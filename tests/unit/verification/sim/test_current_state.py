@@ -14,9 +14,11 @@ from tests.correctness.mutants.hunt import seeds_for
     [
         ("state_without_read", "was confirmed before"),
         ("stale_time_ends_early", "the end of a stale time is at"),
+        ("stale_time_ends_midway", "the end of a stale time is at"),
+        ("second_outage_not_told", "has not reported a second outage"),
     ],
 )
-def test_a_watch_that_does_not_wait_for_the_current_revision_is_found(
+def test_a_watch_that_seems_more_current_than_it_is_is_found(
     name: str, what: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     runs = mutant_named(name).runs
