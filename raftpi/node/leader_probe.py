@@ -5,12 +5,12 @@ sends a probe now and then. It is a request for a read index, because the leader
 answer that. No read has its id, and no decision of the algorithm depends on the answer.
 """
 
+from raftpi.node.read_ids import PROBE_ID
 from raftpi.raft.messages import RequestReadIndex, RequestReadIndexResponse
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 
 PROBE_MESSAGES = (RequestReadIndex, RequestReadIndexResponse)
-PROBE_ID = 0
 # The time from an answer to the next probe, and the shortest time between probes without an answer.
 INTERVAL_US = 1_500_000
 RETRY_US = 200_000

@@ -1,11 +1,8 @@
 """The order in which the threads or tasks of one client may go on. Nothing here waits."""
 
-import inspect
 from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
-from functools import cache
-from typing import Any
 
 from raftpi.client.core.caller import FOREVER_US
 from raftpi.errors import Unavailable
@@ -101,9 +98,3 @@ def _admit(turns: list[Turn]) -> None:
 def waiting_s(timeout_us: int) -> float:
     """Return how long a call with this timeout may wait for its turn."""
     return timeout_us * WAITING_PERCENT / 100 / 1_000_000
-
-
-@cache
-def timeout_position(call: Callable[..., Any]) -> int:
-    """Return where `timeout_us` is among the arguments of a call that follow its caller."""
-    return list(inspect.signature(call).parameters).index("timeout_us") - 1

@@ -10,4 +10,4 @@ def compare_replicas(client: Client) -> Comparison:
 
     A member that is silent or refuses is named in `Comparison.failure`.
     """
-    return client._run(comparison.compare, client._timeout_us)
+    return client._run(comparison.compare, timeout_us=client._timeout_us)
