@@ -23,6 +23,7 @@ from firmware.device.store import MAX_KEYS
 from raftpi.errors import ConfigurationError, Refused, Timeout, Unavailable, UsageError
 from raftpi.raft.configuration import Timing
 from raftpi.system.clock import now_us
+from raftpi.system.durations import plain_number
 
 CLIENT_FILE = "client.json"
 # With the timing `wifi`, this is enough for three elections.
@@ -227,7 +228,7 @@ class Client:
         raise self._failure(len(answered), may_have_written=is_sent and command.sequence > 0)
 
     def _failure(self, answered_count: int, *, may_have_written: bool) -> Exception:
-        within = f"within {self.timeout_s:g} s"
+        within = f"within {plain_number(self.timeout_s)} s"
         if may_have_written:
             # Even after NOT_LEADER: another copy may reach that member when it leads.
             return Timeout(f"no answer from a leader {within}: the write may have taken effect")

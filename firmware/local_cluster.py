@@ -24,6 +24,7 @@ from raftpi.health.status_led import Rgb
 from raftpi.local_cluster.processes import HOST, find_base_port, last_lines
 from raftpi.raft.configuration import Timing
 from raftpi.system.clock import now_us
+from raftpi.system.durations import plain_number
 
 # `make micropython-environment` puts a 32-bit interpreter there.
 MICROPYTHON = Path(sys.prefix, "bin", "micropython")
@@ -209,7 +210,10 @@ class LocalCluster:
         while not condition():
             self.check()
             if now_us() > deadline_us:
-                lines = [f"waited {WAIT_S:g} s in vain until {what}", *self.statuses().values()]
+                lines = [
+                    f"waited {plain_number(WAIT_S)} s in vain until {what}",
+                    *self.statuses().values(),
+                ]
                 raise ClusterFailed("\n".join(map(str, lines)))
             time.sleep(_POLL_S)
 

@@ -11,6 +11,7 @@ from itertools import pairwise
 from typing import Any
 
 from raftpi.formats.units import shown_duration
+from raftpi.system.durations import plain_number
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -311,7 +312,7 @@ def _wrap_text(text: str) -> list[str]:
 def _box(x: float, y: float, width: float, height: float, color: str, opacity: float = 1) -> str:
     return (
         f'<rect x="{x:.1f}" y="{y:.1f}" width="{width:.1f}" height="{height:.1f}" fill="{color}" '
-        f'class="{_NAMES[color]}" opacity="{opacity:g}"/>'
+        f'class="{_NAMES[color]}" opacity="{plain_number(opacity)}"/>'
     )
 
 

@@ -8,6 +8,7 @@ from raftpi.errors import UsageError
 from raftpi.formats.units import parse_duration_s
 from raftpi.health.board_problems import POWER_REMEDY
 from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
+from raftpi.system.durations import plain_number
 from raftpi.system.voltage import alarm_path
 
 ASK_SYSTEMD = ("systemctl", "show", "--value")
@@ -290,10 +291,11 @@ def judge_watchdog(
         return unknown(WATCHDOG_NAME, "available; unknown whether systemd uses it")
     if interval_s == 0:
         return advice(WATCHDOG_NAME, "available, but off", WATCHDOG_REMEDY)
+    interval = f"{plain_number(interval_s)} s"
     if not is_used:
-        text = f"off, because the kernel did not accept the configured time of {interval_s:g} s"
+        text = f"off, because the kernel did not accept the configured time of {interval}"
         return advice(WATCHDOG_NAME, text, WATCHDOG_REMEDY)
-    return ok(WATCHDOG_NAME, f"on: the board restarts if its kernel hangs for {interval_s:g} s")
+    return ok(WATCHDOG_NAME, f"on: the board restarts if its kernel hangs for {interval}")
 
 
 def parse_span_s(text: str) -> float | None:

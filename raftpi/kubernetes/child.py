@@ -15,6 +15,7 @@ from raftpi.kubernetes.log import Log
 from raftpi.kubernetes.names import Paths
 from raftpi.status import NodeStatus, unpack_status
 from raftpi.system import clock
+from raftpi.system.durations import plain_number
 from raftpi.transport.client_protocol import StatusRequest, SuccessReply, pack_request, unpack_reply
 from raftpi.transport.sockets import Socket
 
@@ -119,4 +120,6 @@ class Child:
         delay_s = restart_delay_s(self._failure_count)
         self._start_due_us = now_us + int(delay_s * 1_000_000)
         how = f"exit code {code}" if code >= 0 else f"signal {-code}"
-        self._log.write(f"the daemon has ended with {how}; next start in {delay_s:g} s", "warning")
+        self._log.write(
+            f"the daemon has ended with {how}; next start in {plain_number(delay_s)} s", "warning"
+        )

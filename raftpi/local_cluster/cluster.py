@@ -33,6 +33,7 @@ from raftpi.local_cluster.processes import (
     last_lines,
     size_bytes,
 )
+from raftpi.system.durations import plain_number
 from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
@@ -261,7 +262,7 @@ class LocalCluster:
         if answer is None:
             raise Unavailable(
                 f"{node.name} runs (pid {node.pid}) but does not answer at {node.client} "
-                f"after {timeout_s:g} s; its log is {self.log(node_id)}"
+                f"after {plain_number(timeout_s)} s; its log is {self.log(node_id)}"
             )
         return started
 
@@ -315,8 +316,9 @@ class LocalCluster:
         if leader is not None:
             return leader
         raise Unavailable(
-            f"no leader after {timeout_s:g} s ({len(self.running())} of {len(self.nodes)} "
-            f"daemons run); see: raftpi cluster logs --dir {quoted(self.directory)}"
+            f"no leader after {plain_number(timeout_s)} s "
+            f"({len(self.running())} of {len(self.nodes)} daemons run); "
+            f"see: raftpi cluster logs --dir {quoted(self.directory)}"
         )
 
     def died(self, node_ids: Sequence[int] | None = None) -> tuple[DaemonDied, ...]:

@@ -20,6 +20,14 @@ def shown_duration(duration_us: int, *, decimals: int = 1) -> str:
     return in_fitting_unit(duration_us, _SHOWN_DURATIONS_US, decimals)
 
 
+def plain_number(number: float) -> str:
+    """Return a number with up to six decimals, such as `2592000` or `0.5`.
+
+    Use it instead of the format `g`, which gives large and small numbers an exponent.
+    """
+    return f"{number:.6f}".rstrip("0").removesuffix(".")
+
+
 def in_fitting_unit(amount: int, units: tuple[tuple[str, int, float], ...], decimals: int) -> str:
     """Return the amount in the first unit that fits; decimals only below 100, and not `.0`."""
     for name, length, limit in units:  # noqa: B007 (the last limit is infinite)
@@ -27,4 +35,4 @@ def in_fitting_unit(amount: int, units: tuple[tuple[str, int, float], ...], deci
         number = round(number, decimals if number < 100 else 0)
         if number < limit:
             break
-    return f"{number:.15g} {name}"
+    return f"{plain_number(number)} {name}"

@@ -7,6 +7,7 @@ from starlette.responses import Response
 
 from raftpi.errors import Refused, UsageError
 from raftpi.health.readiness import why_not_ready
+from raftpi.system.durations import plain_number
 from raftpi.web.endpoint import (
     ANY,
     CLUSTER_HEALTH,
@@ -58,7 +59,7 @@ async def identify(request: Request) -> Response:
         or isinstance(duration_s, bool)
         or not 0 <= duration_s <= MAX_IDENTIFY_S
     ):
-        raise Problem(400, f"duration_s must be from 0 to {MAX_IDENTIFY_S:g}", "failed")
+        raise Problem(400, f"duration_s must be from 0 to {plain_number(MAX_IDENTIFY_S)}", "failed")
     node = request.path_params["node"]
     await _finish(gateway_of(request).client.identify(node, duration_s))
     return JsonResponse({"node": node, "duration_s": duration_s})

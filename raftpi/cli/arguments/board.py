@@ -2,6 +2,7 @@
 
 from raftpi.cli.parser import Commands, Group, Parser, add_printing, bare_command, command, seconds
 from raftpi.client.find_cluster import BOARD_CONFIG
+from raftpi.system.durations import plain_number
 
 # The lock of a dead board ends within this time, unless the service has a long time to stop.
 WISH_WAIT_S = 90.0
@@ -98,7 +99,7 @@ def add_one_board(commands: Commands) -> None:
             type=seconds,
             default=WISH_WAIT_S,
             metavar="SECONDS",
-            help=f"how long to wait until it has happened (default: {WISH_WAIT_S:g})",
+            help=f"how long to wait until it has happened (default: {plain_number(WISH_WAIT_S)})",
         )
         return parser
 

@@ -10,6 +10,7 @@ from raftpi.cli.parser import (
     seconds,
     seconds_or_0,
 )
+from raftpi.system.durations import plain_number
 
 LOCK = """\
 Wait until this program holds the lock NAME, and run COMMAND as long as it
@@ -58,8 +59,8 @@ def _add_program(parser: Parser, what: str, ttl_s: float) -> None:
         type=seconds,
         default=ttl_s,
         metavar="SECONDS",
-        help=f"how long the lock stays taken after this board has failed (default: {ttl_s:g}). "
-        "The cluster may choose a longer time",
+        help="how long the lock stays taken after this board has failed "
+        f"(default: {plain_number(ttl_s)}). The cluster may choose a longer time",
     )
 
 

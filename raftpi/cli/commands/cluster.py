@@ -18,6 +18,7 @@ from raftpi.local_cluster.cluster import (
     spawn_gateways,
     wait_for_gateways,
 )
+from raftpi.system.durations import plain_number
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -183,7 +184,7 @@ def stop(arguments: "Namespace") -> int:
     for node_id, result in results.items():
         name = cluster.node(node_id).name
         if result is StopResult.BY_FORCE:
-            print_note(f"{name} did not stop within {limit_s:g} s and was killed")
+            print_note(f"{name} did not stop within {plain_number(limit_s)} s and was killed")
         elif not arguments.json:
             print_line(f"{name} {'stopped' if result is StopResult.CLEANLY else 'was not running'}")
     return 0

@@ -15,6 +15,7 @@ from raftpi.errors import Refused, Timeout, UsageError
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.member_change import MemberChangeProgress
 from raftpi.health.member_plan import Step, next_step
+from raftpi.system.durations import plain_number
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -127,8 +128,8 @@ def _take_steps(
         if deadline.is_over:
             cause = step.reason if step.verb == "wait" else "the last step is still under way"
             raise Timeout(
-                f"not finished after {deadline.duration_s:g} s: {cause}. Switch no board off, and "
-                "run the command again"
+                f"not finished after {plain_number(deadline.duration_s)} s: {cause}. "
+                "Switch no board off, and run the command again"
             )
         before = step
         time.sleep(POLL_S)

@@ -12,6 +12,7 @@ from raftpi.kv.validation import MachineSettings
 from raftpi.node.budget import TURN_COST
 from raftpi.raft.configuration import PROFILES, Timing, profile_name
 from raftpi.raft.state import Limits
+from raftpi.system.durations import plain_number
 from raftpi.verification.sim.client import Workload
 from raftpi.verification.sim.coordination_client import CoordinationWorkload
 from raftpi.verification.sim.disk import Tearing
@@ -86,7 +87,7 @@ class ProgressPlan:
     def line(self) -> str:
         """Return a line about this for the head of a trace."""
         return (
-            f"progress: links of {self.links.bytes_per_ms * 8 / 1_000:g} Mbit/s and "
+            f"progress: links of {plain_number(self.links.bytes_per_ms * 8 / 1_000)} Mbit/s and "
             f"{self.links.delay_min_us}-{self.links.delay_max_us} us, turns of up to "
             f"{self.turn_us} us, timings {', '.join(map(profile_name, self.timings))}, "
             f"stored timing {profile_name(self.stored_timing)}"
@@ -194,9 +195,11 @@ class SimulationPlan:
             f"{self.workload.clients} clients on {self.workload.keys} keys, election timeout "
             f"{timing.election_min_us // 1000}-{timing.election_max_us // 1000} ms, faults for "
             f"{self.faults_us / SECOND_US:.1f} s",
-            f"network: {network.delay_min_us}-{network.delay_max_us} us, loss {network.loss:g}, "
-            f"duplication {network.duplication:g}, reordering {network.reordering:g}, "
-            f"dropped by the sender {network.sender_loss:g}",
+            f"network: {network.delay_min_us}-{network.delay_max_us} us, "
+            f"loss {plain_number(network.loss)}, "
+            f"duplication {plain_number(network.duplication)}, "
+            f"reordering {plain_number(network.reordering)}, "
+            f"dropped by the sender {plain_number(network.sender_loss)}",
             f"cards: syncs of {', '.join(str(us) for us in sync_us)} us, torn by "
             f"{self.tearing.value}; snapshots after {self.snapshot_entry_count} entries; "
             f"clocks: off by {self.drift_ppm} ppm at most",
@@ -501,7 +504,7 @@ class PlanOverrides:
         options += f" --without {','.join(self.without)}" if self.without else ""
         options += f" --boards {self.boards}" if self.boards else ""
         options += f" --clients {self.clients}" if self.clients else ""
-        options += f" --faults {self.faults_us / SECOND_US:g}" if self.faults_us else ""
+        options += f" --faults {plain_number(self.faults_us / SECOND_US)}" if self.faults_us else ""
         return options
 
 

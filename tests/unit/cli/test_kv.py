@@ -124,6 +124,11 @@ def test_keys_may_be_listed_without_their_values(client: FakeClient, run: Run) -
     assert run("get", "a", "--keys-only") == (2, "", "raftpi: --keys-only needs --prefix\n")
 
 
+def test_a_long_ttl_is_printed_in_full(client: FakeClient, run: Run) -> None:
+    client.result = Changed(revision=48, count=1, ttl_ms=30 * 86_400_000)
+    assert "deleted after 2592000 s," in run("put", "sensor", "21.5", "--ttl", "30d")[1]
+
+
 def test_put_with_a_ttl_prints_the_time_that_the_cluster_has_chosen(
     client: FakeClient, run: Run
 ) -> None:
