@@ -19,6 +19,7 @@ from raftpi.local_cluster.cluster import (
     wait_for_gateways,
 )
 from raftpi.system.durations import plain_number
+from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -58,6 +59,8 @@ def start(arguments: "Namespace") -> int:
         if arguments.web and has_web():
             _start_gateways(cluster)
     _print_nodes(cluster, arguments, leader)
+    if arguments.web:
+        _explain_missing_dashboard(cluster)
     if len(before) == len(cluster.nodes):
         print_note(f"all {len(before)} nodes were already running")
     return dead[0].exit_code if dead else 0
@@ -89,6 +92,20 @@ def _start_gateways(cluster: LocalCluster, node_ids: "Collection[int] | None" = 
         cluster.directory, spawn_gateways(cluster.directory, node_ids)
     ):
         print_note(problem)
+
+
+def _explain_missing_dashboard(cluster: LocalCluster) -> None:
+    """Say how to get a dashboard, if its packages are missing or the nodes have no gateways."""
+    if not has_web():
+        print_note(
+            "no dashboard: its packages are missing. In the clone, run: pip install -e '.[demo]'"
+        )
+    elif not any(node.http for node in cluster.nodes):
+        print_note(
+            "no dashboard: this cluster was made with --no-web, or before the dashboard's packages "
+            "were installed. A new cluster has one. For this one, run: "
+            f"raftpi web --config {quoted(cluster.nodes[0].config)}"
+        )
 
 
 def status(arguments: "Namespace") -> int:

@@ -55,7 +55,7 @@ def test_the_advice_names_a_directory_with_a_blank_as_one_word(run, tmp_path):
 
 
 def test_all_actions_in_turn(directory: Path, run: Run) -> None:
-    code, out, err = run("start", "--nodes", "3")
+    code, out, err = run("start", "--nodes", "3", "--no-web")
     assert (code, err) == (0, "")
     lines = [line.split() for line in out.splitlines()]
     assert lines[0] == ["NODE", "PID", "CLIENTS"]
@@ -103,7 +103,7 @@ def test_all_actions_in_turn(directory: Path, run: Run) -> None:
 
 def test_starting_a_running_cluster_prints_a_note(directory: Path, run: Run) -> None:
     run("start", "--nodes", "1")
-    code, out, err = run("start")
+    code, out, err = run("start", "--no-web")
     assert code == 0
     assert "leader" in out
     assert err == "raftpi: all 1 nodes were already running\n"
@@ -174,9 +174,29 @@ def test_a_cluster_without_gateways_on_request(
     directory: Path, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(cluster_module, "has_web", lambda: True)
-    code, out, _ = run("start", "--nodes", "1", "--no-web")
+    code, out, err = run("start", "--nodes", "1", "--no-web")
     assert code == 0
-    assert "dashboard" not in out
+    assert "dashboard" not in out + err
+
+
+def test_missing_packages_of_the_dashboard_are_named(directory: Path, run: Run) -> None:
+    code, _, err = run("start", "--nodes", "1")
+    assert code == 0
+    assert err.startswith("raftpi: no dashboard: its packages are missing")
+
+
+@pytest.mark.parametrize("has_packages", [False, True], ids=["no packages", "--no-web"])
+def test_a_later_start_says_how_to_get_a_dashboard(
+    directory: Path, run: Run, monkeypatch: pytest.MonkeyPatch, has_packages: bool
+) -> None:
+    monkeypatch.setattr(cluster_module, "has_web", lambda: has_packages)
+    run("start", "--nodes", "1", *(["--no-web"] if has_packages else []))
+    run("stop")
+    monkeypatch.setattr(cluster_module, "has_web", lambda: True)
+    code, _, err = run("start")
+    advice = shlex.split(err.partition("For this one, run: ")[2])
+    assert (code, advice) == (0, ["raftpi", "web", "--config", f"{directory}/pi1/raftpi.toml"])
+    assert "dashboard" not in run("start", "--no-web")[2]
 
 
 def test_no_leader_in_time_ends_with_4(directory: Path, run: Run) -> None:
