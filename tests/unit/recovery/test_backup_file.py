@@ -278,6 +278,38 @@ def test_the_output_of_others_is_read(data: bytes, notes: list[str]) -> None:
     assert found.notes == notes
 
 
+@pytest.mark.parametrize("value", ["ODA4MA==", "/wA=", "b2Zm", "a8O8Y2hlCiAg"])
+@pytest.mark.parametrize("other", [{"flags": 0, "value": "b24="}, {"value": "on"}])
+def test_base64_without_flags_is_kept_with_a_note(value: str, other: dict[str, object]) -> None:
+    found = opened(json.dumps([{"key": "a", **other}, {"key": "b", "value": value}]).encode())
+    assert [item.value for item in found.items()] == [b"on", value.encode()]
+    [note] = found.notes
+    assert "look like base64 are stored as they are: 1, the first in entry 2." in note
+
+
+def test_ordinary_values_and_exports_get_no_note_about_base64() -> None:
+    values = [
+        "",
+        "8080",
+        "3650",
+        "file",
+        "true",
+        "auto",
+        "open",
+        "21.5",
+        "disabled",
+        "küche",
+        "a=",
+        "mode=",
+        "====",
+    ]
+    entries = [{"key": f"k{at}", "value": value} for at, value in enumerate(values)]
+    exported = {"key": "token", "value": "ODA4MA==", "revision": 7}
+    found = opened(json.dumps([*entries, exported]).encode())
+    assert [item.value.decode() for item in found.items()] == [*values, "ODA4MA=="]
+    assert found.notes == []
+
+
 def test_an_empty_etcd_has_no_keys() -> None:
     assert list(opened(ETCD_HEADER + b"}\n").items()) == []
 
