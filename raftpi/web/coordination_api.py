@@ -208,6 +208,9 @@ _LOCK_STATE = object_schema(
     value=nullable(TEXT),
     waiting=COUNT,
 )
+_GRANTED = object_schema(
+    outcome={"const": "committed"}, revision=COUNT, count=COUNT, lease=COUNT, ttl_s=NUMBER
+)
 _REQUESTED = object_schema(outcome={"const": "committed"}, request=COUNT, token=nullable(COUNT))
 
 ENDPOINTS = (
@@ -231,7 +234,7 @@ ENDPOINTS = (
         summary="Grant a lease, which ends if it is not renewed within its time to live",
         parameters=TTL_PARAMETERS,
         body=object_schema({"ttl_s": TTL_S}),
-        response=CHANGED,
+        response=_GRANTED,
         errors=(400, 504),
     ),
     ApiOperation(

@@ -146,6 +146,13 @@ def test_a_time_to_live_together_with_a_lease_is_refused(cluster, http):
     assert cluster.client.index == 11
 
 
+def test_the_description_promises_all_fields_of_a_grant(http: TestClient) -> None:
+    operation = http.get("/openapi.json").json()["paths"]["/v1/leases"]["post"]
+    schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
+    granted = http.post("/v1/leases", json={"ttl_s": 10}).json()
+    assert set(schema["required"]) == set(granted) >= {"lease", "ttl_s"}
+
+
 def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestClient) -> None:
     granted = http.post("/v1/leases", json={"ttl_s": 10}).json()
     assert (granted["lease"], granted["ttl_s"]) == (11, 10)
