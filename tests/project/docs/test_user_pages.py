@@ -7,7 +7,7 @@ from functools import cache
 
 from raftpi import errors
 from raftpi.cli.arguments import build
-from raftpi.cli.commands.status import HEAD
+from raftpi.cli.commands.status import COLUMNS
 from raftpi.config.schema import KEYS
 from raftpi.formats.json_documents import status_document
 from raftpi.health import status_led
@@ -246,7 +246,7 @@ def test_the_patterns_without_colours_tell_every_meaning_apart() -> None:
 
 
 def test_the_columns_and_fields_of_the_status_are_all_explained() -> None:
-    assert " ".join(HEAD) in re.sub(r" +", " ", STATUS)
+    assert " ".join(column.title for column in COLUMNS) in re.sub(r" +", " ", STATUS)
     counts = dict.fromkeys(("term", "leader", "voted_for", "last_index", "commit_index"), 0)
     status = NodeStatus(
         id=1, name="pi1", cluster_id=0, replica_id=0, condition="running", role="follower",

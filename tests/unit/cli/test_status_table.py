@@ -1,12 +1,14 @@
 """The table and the JSON of `raftpi status`."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
 
-from raftpi.cli.commands.status import HEAD, StatusView
+from raftpi.cli.commands.status import COLUMNS, StatusView
 from raftpi.cli.connection import ClusterEndpoints, NodeEndpoint
+from raftpi.cli.table import Align
 from raftpi.status import NodeStatus, PeerStatus, SyncStatus
 from tests.support.stand_in import status_of
 
@@ -43,6 +45,24 @@ def leader() -> NodeStatus:
 
 
 FOLLOWER = status_of(2, leader=1, term=3, last_index=48, commit_index=47, applied_index=47)
+
+
+def test_the_columns_are_aligned() -> None:
+    assert StatusView([leader(), FOLLOWER], ALL).lines()[:3] == [
+        "LAMP   NODE  ROLE      TERM  LEADER    LOG  COMMIT  APPLIED  LAG  SYNC p50/p99  DELAY"
+        "         DATA",
+        "blue   pi1   leader       3  pi1     50/50      49       49    0    6.4ms/35ms      -"
+        "  12.3MB/85MB",
+        "green  pi2   follower     3  pi1     48/50      47       47    2             -  1.2ms"
+        "            -",
+    ]
+
+
+def test_numbers_stand_at_the_right_and_words_at_the_left() -> None:
+    rows = [re.split("  +", line) for line in StatusView([leader(), FOLLOWER], ALL).lines()]
+    for column, cells in zip(COLUMNS, zip(*rows, strict=True), strict=True):
+        has_numbers = any(cell[0].isdigit() for cell in cells)
+        assert column.align is (Align.RIGHT if has_numbers else Align.LEFT), column.title
 
 
 def test_every_member_has_a_row_and_a_silent_one_is_offline() -> None:
@@ -174,7 +194,7 @@ def test_every_state_fits_a_terminal_of_80_columns(
     assert lines[0].split()[:3] == ["LAMP", "NODE", "ROLE"]
     assert role in lines[1]
     # Without a terminal, programs find every column.
-    assert view.lines()[0].split() == " ".join(HEAD).split()
+    assert view.lines()[0].split() == " ".join(column.title for column in COLUMNS).split()
 
 
 def test_a_narrow_terminal_lacks_only_as_many_columns_as_it_must() -> None:

@@ -29,6 +29,24 @@ def status(**wear: object) -> NodeStatus:
     return replace(status_of(1), sync=sync, wear=WearStatus(**{**spans, **wear}))
 
 
+ALIGNED = """\
+NODE  SPAN    OVER  HANDED OVER  PAGES  KERNEL  AN HOUR  A DAY  PER BYTE  SYNCS  PER BATCH
+pi1   start    30h         18MB  144MB       -    4.8MB  115MB     16.00  36000       1.00
+pi1   hour   60min         18MB  144MB   200MB    144MB  3.5GB     16.00  36000       1.00
+pi1   day      24h         18MB   10GB   200MB    417MB   10GB   1111.11  36000       1.00
+pi2   start      -            -      -       -        -      -         -      -          -
+
+NODE  WRITES   p50   p99  MEAN  MAX   NOW  CARD'S LIFE
+pi1      100  ≤9ms  ≤9ms   7ms  9ms  idle  20.0 years for 73 TB, at the rate of the last 24 h
+pi2        0     -     -     -    -  idle  -
+"""
+
+
+def test_the_columns_are_aligned() -> None:
+    view = WearView([status(endurance_bytes=73 * 10**12), status_of(2)])
+    assert view.lines()[:9] == ALIGNED.splitlines()
+
+
 def test_every_span_has_a_row_with_its_rates() -> None:
     rows = [" ".join(line.split()) for line in WearView([status()]).lines()[1:4]]
     assert rows == [
