@@ -90,17 +90,6 @@ IDENTIFY = LedState(color=Color.WHITE, pattern=Pattern.FLASHING)
 # Patterns that replace the usual ones, as chosen in raftpi.toml.
 Style = Mapping[LedState, Pattern]
 
-# For people who cannot distinguish the colours: every state has its own pattern.
-DISTINCT_PATTERNS: Style = {
-    LEADER: Pattern.STEADY,
-    MEMBER_SILENT: Pattern.WINKING_TWICE,
-    FOLLOWER: Pattern.WINKING,
-    LEARNER: Pattern.SLOW_PULSE,
-    OFFLINE: Pattern.BLIPPING,
-    ELECTION: Pattern.BLINKING,
-    CUT_OFF: Pattern.FLICKERING,
-}
-
 
 def with_style(led: LedState, style: Style) -> LedState:
     """Return the state with the pattern that `style` chooses for it."""

@@ -1,7 +1,7 @@
-"""The three answers of a guard. Only "safe" lets a step go on.
+"""The answers of a guard. Only "safe" lets a step go on.
 
 A guard is the check before a step that can lose data, split the cluster or give access. They are
-listed in docs/GUARDS.md.
+listed in docs/GUARDS.md. A guard that finds its step unsafe raises Refused itself.
 """
 
 from enum import Enum
@@ -14,7 +14,6 @@ class Safety(Enum):
     """What a guard has found. A check that could not be made is `CANNOT_TELL`."""
 
     SAFE = "safe"
-    UNSAFE = "unsafe"
     CANNOT_TELL = "cannot tell"
 
 

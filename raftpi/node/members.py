@@ -47,9 +47,6 @@ INTRODUCED_LIMIT_COUNT = 64
 # The messages with which a leader or a candidate contacts another replica first.
 _FIRST_MESSAGES = (Heartbeat, RequestPreVote, RequestVote)
 
-# The kinds of membership changes.
-VERBS = ("add", "learn", "remove", "promote", "replace")
-
 # How long a preferred node must have been healthy before it gets the leadership, in election
 # timeouts and at least in microseconds. Each attempt doubles the wait, so that the leadership does
 # not move back and forth if a node gains it and loses it again and again.
@@ -216,10 +213,11 @@ class HelloBeforeContact:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberChange:
-    """A membership change requested by an administrator: one of VERBS, and the node `node_id`.
+    """A membership change requested by an administrator, for the node `node_id`.
 
-    "learn" adds a node that remains a learner until it is promoted. `force`: change the voters even
-    if no majority of the new ones works.
+    `verb` is "add", "learn", "remove", "promote" or "replace". "learn" adds a node that remains a
+    learner until it is promoted. `force`: change the voters even if no majority of the new ones
+    works.
     """
 
     verb: str

@@ -15,6 +15,7 @@ from raftpi.one_board.systemd.unit_files import Units
 from raftpi.status import NodeStatus
 from tests import ROOT
 from tests.project.docs.pages import pages
+from tests.unit.health.test_status_led import DISTINCT_PATTERNS
 
 # Every other page is for users, so a new page is checked without being listed.
 FOR_DEVELOPERS = {
@@ -240,8 +241,7 @@ def test_the_patterns_without_colours_tell_every_meaning_apart() -> None:
     assert told.pop("common") == "cathode"
     names = ("LEADER", "FOLLOWER", "LEARNER", "ELECTION", "OFFLINE", "CUT_OFF")
     assert told == {
-        name.lower(): status_led.DISTINCT_PATTERNS[getattr(status_led, name)].value
-        for name in names
+        name.lower(): DISTINCT_PATTERNS[getattr(status_led, name)].value for name in names
     }
 
 

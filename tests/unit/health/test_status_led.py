@@ -6,7 +6,6 @@ import pytest
 
 from raftpi.health import status_led
 from raftpi.health.status_led import (
-    DISTINCT_PATTERNS,
     LEADER,
     MEMBER_SILENT,
     NEEDS_PERSON,
@@ -22,6 +21,16 @@ from raftpi.health.status_led import (
 from raftpi.status import NodeStatus
 
 ELECTION_MAX_US = 300_000
+# What docs/STATUS.md recommends to people who cannot distinguish the colours.
+DISTINCT_PATTERNS = {
+    LEADER: Pattern.STEADY,
+    MEMBER_SILENT: Pattern.WINKING_TWICE,
+    status_led.FOLLOWER: Pattern.WINKING,
+    status_led.LEARNER: Pattern.SLOW_PULSE,
+    OFFLINE: Pattern.BLIPPING,
+    status_led.ELECTION: Pattern.BLINKING,
+    status_led.CUT_OFF: Pattern.FLICKERING,
+}
 
 
 def status(**changes: object) -> NodeStatus:
