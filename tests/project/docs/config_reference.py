@@ -184,7 +184,10 @@ SECTION_NOTES = {
     "address, a board listens on that address only. With a name, it listens on all "
     "its addresses, unless its `/etc/hosts` has an address for this name. 127.0.0.1, "
     "127.0.1.1 and ::1 do not count there, because Debian writes them for the name of"
-    " the board itself.",
+    " the board itself.\n\n"
+    "A board behind NAT is the exception to equal tables. Write its private address into its own "
+    "file, and the address of the router into those of the others. The router must forward "
+    "[its ports](SECURITY.md#ports-for-a-firewall).",
 }
 
 
