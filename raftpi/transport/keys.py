@@ -499,6 +499,10 @@ class TrustFile:
         # When to ask the node at an endpoint for its file again, and the last answer of any node.
         self.offer_due_us: dict[str, int] = {}
         self.offer: Offer | None = None
+        # Normal endpoints: those at which a node has answered that names another one for itself,
+        # and those that the boards name, with the id of the node.
+        self.own_endpoints: set[str] = set()
+        self.named_ids: dict[str, int] = {}
         # Why the file could not be read again, so that the former keys are still in use.
         self.problem = ""
         if path is not None and os.path.realpath(path) == os.path.realpath(BOARD_TRUST):

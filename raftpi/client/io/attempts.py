@@ -42,11 +42,13 @@ class Search:
     """What was tried in vain to open one connection.
 
     `waited_ms` has the time limit of the last attempt at each numeric endpoint. `wrong_keys` are
-    the numeric endpoints and keys with which a handshake has failed.
+    the numeric endpoints and keys with which a handshake has failed. `own_endpoint` is the
+    address that trusted.toml has instead of `endpoint`, or "": see `own_addresses.py`.
     """
 
     endpoint: str
     began_us: int
+    own_endpoint: str = ""
     has_looked_up: bool = False
     waited_ms: dict[str, int] = field(default_factory=dict)
     wrong_keys: set[tuple[str, str]] = field(default_factory=set)
@@ -74,7 +76,7 @@ class AddressFinder:
         """Look up the name if there is no hint for it. Raises OSError and ValueError."""
         if search.host:
             self._hints.reread()
-            if not self._hints.addresses(search.host):
+            if not self._hints.addresses(search.host) and not self._own(search):
                 self.look_up(search, now_us)
 
     def look_up(self, search: Search, now_us: int) -> None:
@@ -114,10 +116,10 @@ class AddressFinder:
         has_tried = search.waited_ms or search.wrong_keys
         return asked_us is not None and (not has_tried or now_us < asked_us + SLOW_LOOKUP_US)
 
-    def confirm(self, endpoint: str, attempt: Attempt) -> None:
+    def confirm(self, search: Search, attempt: Attempt) -> None:
         """Record that this attempt has opened a connection."""
-        if attempt.key:
-            self._hints.confirm(name_in(endpoint), address_in(attempt.address))
+        if attempt.key and attempt.address not in self._own(search):
+            self._hints.confirm(search.host, address_in(attempt.address))
 
     def report(self, addresses: Iterable[tuple[str, str]]) -> None:
         """Take `DiscoverReply.addresses`."""
@@ -169,7 +171,7 @@ class AddressFinder:
         return {
             key
             for address, key in search.wrong_keys
-            if not search.host or address_in(address) in resolved
+            if not search.host or address_in(address) in resolved or address in self._own(search)
         }
 
     def problem(self, search: Search) -> str:
@@ -197,14 +199,33 @@ class AddressFinder:
 
     def _plan(self, search: Search, now_us: int) -> list[tuple[str, int]]:
         """Return numeric endpoints with time limits. An old hint gets only a short attempt."""
+        own = self._own(search)
+        likely, hinted = self._addresses(search, now_us)
+        every = dict.fromkeys([*own, *likely, *hinted])
+        plan = [(address, SHORT_CONNECT_MS) for address in every if len(every) > 1]
+        return plan + [(address, CLIENT_CONNECT_MS) for address in (*own, *likely)]
+
+    def _own(self, search: Search) -> list[str]:
+        """Return the numeric endpoints that are known for `search.own_endpoint`."""
+        endpoint = search.own_endpoint
+        if not endpoint:
+            return []
+        host = name_in(endpoint)
+        if not host:
+            return [numeric_endpoint(endpoint)]
+        addresses = self._hints.likely(host) or last_addresses(host)
+        return [with_address(endpoint, address) for address in addresses]
+
+    def _addresses(self, search: Search, now_us: int) -> tuple[list[str], list[str]]:
+        """Return the likely numeric endpoints of `search.endpoint`, and those of all hints."""
         host = search.host
         if not host:
-            return [(numeric_endpoint(search.endpoint), CLIENT_CONNECT_MS)]
+            return [numeric_endpoint(search.endpoint)], []
         resolved = self._resolved.get(host, ())
         if not resolved and now_us >= search.began_us + LOOKUP_WAIT_US:
             resolved = last_addresses(host)
         likely = [*self._hints.likely(host), *resolved]
-        every = dict.fromkeys([*likely, *self._hints.addresses(host)])
-        plan = [(address, SHORT_CONNECT_MS) for address in every if len(every) > 1]
-        plan += [(address, CLIENT_CONNECT_MS) for address in likely]
-        return [(with_address(search.endpoint, address), limit_ms) for address, limit_ms in plan]
+        return (
+            [with_address(search.endpoint, address) for address in likely],
+            [with_address(search.endpoint, address) for address in self._hints.addresses(host)],
+        )
