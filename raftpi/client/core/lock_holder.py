@@ -9,7 +9,6 @@ after LockLost. `lock_states.py` has the states and their transitions.
 The generators are calls as `caller.py` describes them, so `Lock` and `AsyncLock` share all of this.
 """
 
-import os
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from contextvars import ContextVar, copy_context
@@ -32,6 +31,7 @@ from raftpi.client.core.lock_states import (
     TurnState,
 )
 from raftpi.errors import LockLost, LockTaken, Unavailable, UsageError
+from raftpi.system.forks import notice_fork
 
 if TYPE_CHECKING:
     from asyncio import Task
@@ -117,14 +117,14 @@ class LockHolder:
 
     def _begin(self) -> None:
         """Begin without turns, in a new object or in a child process."""
-        self._process_id = os.getpid()
+        self._process_id = notice_fork()
         self._mutex = self._new_mutex()
         self._turns: list[_Turn] = []
         self._had_turn: WeakSet[Worker] = WeakSet()
         self._was_competed = False
 
     def _locked(self) -> AbstractContextManager[object]:
-        if self._process_id != os.getpid():
+        if self._process_id != notice_fork():
             self._begin()
         return self._mutex
 
