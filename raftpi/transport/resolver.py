@@ -10,7 +10,6 @@ for the whole process: a gateway's client then uses those that its status feeds 
 `address_hints.py` keeps addresses beyond the end of the process.
 """
 
-import os
 import socket
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -19,6 +18,7 @@ from threading import Lock, Thread, get_ident
 
 from raftpi.formats.endpoint import name_in, numeric_endpoint, with_address
 from raftpi.system import clock
+from raftpi.system.forks import after_fork
 
 # Returns the addresses of a host name in the order in which to try them, or () if it has none.
 Lookup = Callable[[str], tuple[str, ...]]
@@ -30,8 +30,7 @@ _last_addresses: dict[str, tuple[str, ...]] = {}
 # The names whose last lookup has failed, and by thread the name and start of each running lookup.
 _failed: set[str] = set()
 _running: dict[int, tuple[str, int]] = {}
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_running.clear)
+after_fork(_running.clear)
 
 
 def query_name(host: str) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftpi.client.core.caller import ReplyReceived
+from raftpi.client.core.connection_events import ReplyReceived
 from raftpi.client.core.lease_calls import RenewedLeases, maintain
 from raftpi.client.core.lease_rules import LeaseTrust
 from raftpi.command import RECOVERED_INDEX_STEP
