@@ -10,6 +10,7 @@ for the whole process: a gateway's client then uses those that its status feeds 
 `address_hints.py` keeps addresses beyond the end of the process.
 """
 
+import os
 import socket
 from collections.abc import Callable, Iterable
 from contextlib import suppress
