@@ -561,6 +561,47 @@ def test_a_stream_marks_the_last_known_keys_and_gives_them_no_id(cluster, node_w
     run_on_node(cluster, node_without_majority, scenario)
 
 
+@pytest.fixture
+def set_up_again(node):
+    """Return a function that makes the node another cluster. Its valve is closed since 11."""
+    with closing(fake_node.FakeCluster(0)) as other:
+        other.cluster_id, other.nodes, other.alive_count = 6, {1: node}, 1
+        other.put(b"valve", b"closed")
+        yield lambda: node.restart(other)
+
+
+def test_a_long_poll_gets_the_value_of_a_new_cluster_with_the_same_revision(
+    cluster, node, set_up_again
+):
+    async def scenario(app):
+        await Caller(app, "/v1/kv/valve?after=0").request
+        poll = Caller(app, "/v1/kv/valve?after=11")
+        set_up_again()
+        await poll.request
+        assert (poll.status, poll.body) == (200, b"closed")
+
+    run_on_node(cluster, node, scenario)
+
+
+def test_a_stream_that_lags_behind_its_shared_watch_gets_the_reset_too(node, set_up_again):
+    async def run_streams():
+        async with asyncio.timeout(20), AsyncClient(node.endpoint) as client:
+            shared = watches.SharedWatches(client)
+            wanted = Watch(locks=False, prefix=b"", exact=False, after=0)
+            streams = [shared.stream(wanted), shared.stream(wanted)]
+            for stream in streams:
+                while b"open" not in await anext(stream):
+                    pass
+            set_up_again()
+            for stream in streams:
+                while b"event: reset" not in (text := await anext(stream)):
+                    node.cluster.put(b"other", b"")
+                assert b"closed" in text
+                node.cluster.put(b"other", b"")
+
+    asyncio.run(run_streams())
+
+
 def test_a_long_poll_does_not_give_the_last_known_value(cluster, node_without_majority):
     async def scenario(app):
         poll = Caller(app, "/v1/kv/valve?after=0")
