@@ -1,14 +1,14 @@
 """Finds out whether any board of a client's cluster still answers. Nothing here sends or waits."""
 
+from collections import deque
+from enum import Enum, auto
 from typing import NamedTuple
 
 from raftpi.client.core.own_cluster import Choice, Verdict
 from raftpi.transport.client_protocol import DiscoverReply
 
-# The first failure may be that of an old connection, or of an attempt from before the check.
-FAILURE_COUNT = 2
-# A check goes on only during calls. After this time, what it has found may no longer be true.
-VALID_US = 30_000_000
+# How many answers wait for the end of a check. A call whose answer is dropped asks again.
+DELAYED_COUNT = 256
 
 
 class Answer(NamedTuple):
@@ -18,47 +18,57 @@ class Answer(NamedTuple):
     reply: DiscoverReply
 
 
+class _Evidence(Enum):
+    """What is known of an endpoint that may still answer."""
+
+    NONE = auto()
+    ONE_OLD_FAILURE = auto()
+
+
 class SilenceCheck:
     """Begins when a possible successor answers. Its answers are `delayed` until the check is over.
 
-    An endpoint is silent if it has answered for no cluster or another one, or if its connections
-    have failed since the check began.
+    An endpoint is silent if it has answered for no cluster or another one, or if a connection to it
+    could not be opened since the check began. A check goes on only during calls.
     """
 
-    def __init__(self, choice: Choice, now_us: int) -> None:
+    def __init__(self, choice: Choice) -> None:
         self.generation = choice.generation
-        self.delayed: list[Answer] = []
-        self._until_us = now_us + VALID_US
-        self._failures_left = dict.fromkeys(sorted(choice.endpoints()), FAILURE_COUNT)
-        self._is_alive = False
+        self.delayed: deque[Answer] = deque(maxlen=DELAYED_COUNT)
+        self.is_alive = False
+        self._unanswered = dict.fromkeys(sorted(choice.endpoints()), _Evidence.NONE)
 
     def unanswered(self) -> list[str]:
         """Return the endpoints that must still be asked."""
-        return [endpoint for endpoint, count in self._failures_left.items() if count > 0]
+        return list(self._unanswered)
 
     def is_delaying(self, endpoint: str) -> bool:
         return any(answer.endpoint == endpoint for answer in self.delayed)
 
-    def is_over(self, now_us: int) -> bool:
-        return self._is_alive or now_us >= self._until_us or not self.unanswered()
-
-    def has_found_silence(self, now_us: int) -> bool:
-        """Return whether no board answers. Ask when the check is over."""
-        return not self._is_alive and now_us < self._until_us
+    @property
+    def is_over(self) -> bool:
+        """Whether a board `is_alive`, or all are silent."""
+        return self.is_alive or not self._unanswered
 
     def note_answer(self, answer: Answer, verdict: Verdict) -> None:
-        self._failures_left.pop(answer.endpoint, None)
+        self._unanswered.pop(answer.endpoint, None)
         if verdict is Verdict.OWN:
-            self._is_alive = True
+            self.is_alive = True
         elif verdict is Verdict.SUCCESSOR_IF_SILENT:
             self.delayed.append(answer)
 
     def note_sign_of_life(self, endpoint: str) -> None:
         """Record that a node has answered without saying for which cluster."""
-        self._is_alive |= endpoint in self._failures_left
+        self.is_alive |= endpoint in self._unanswered
 
-    def note_failure(self, endpoint: str) -> None:
-        """Record that a connection has failed. Nobody waits any more for its delayed answers."""
-        if endpoint in self._failures_left:
-            self._failures_left[endpoint] -= 1
-        self.delayed = [answer for answer in self.delayed if answer.endpoint != endpoint]
+    def note_failure(self, endpoint: str, *, may_be_old: bool) -> None:
+        """Record that a connection has failed. Nobody waits any more for its delayed answers.
+
+        If that `may_be_old`, the board may run again, so it counts only the second time.
+        """
+        if may_be_old and self._unanswered.get(endpoint) is _Evidence.NONE:
+            self._unanswered[endpoint] = _Evidence.ONE_OLD_FAILURE
+        else:
+            self._unanswered.pop(endpoint, None)
+        kept = [answer for answer in self.delayed if answer.endpoint != endpoint]
+        self.delayed = deque(kept, maxlen=DELAYED_COUNT)

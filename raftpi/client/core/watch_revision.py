@@ -50,7 +50,7 @@ class RevisionRead:
             wake_us = min(limit_us, others_us, end_us)
             for endpoint, reply in (yield from node_replies(caller, wake_us, state.is_over)):
                 if answer := self._receive(endpoint, reply):
-                    state.note_answer(caller)
+                    state.note_answer(caller.now_us())
                     return endpoint, answer
         return None
 

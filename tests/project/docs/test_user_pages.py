@@ -78,6 +78,7 @@ READERS_PATHS = {
 OTHER_OPTIONS = {
     "--ask-become-pass",
     "--diff",
+    "--enable-threads",
     "--limit",
     "--format",
     "--force-conflicts",

@@ -30,6 +30,7 @@ def event(revision: int, *changes: KeyChange, **flags: bool) -> SimpleNamespace:
     return SimpleNamespace(
         revision=revision,
         changes=changes,
+        locks=(),
         is_reset=flags.get("is_reset", False),
         is_stale=flags.get("is_stale", False),
     )

@@ -92,26 +92,32 @@ def test_after_a_cancel_a_wait_without_time_still_gets_the_keys(slow_node):
     assert asyncio.run(run()).changes[0].text == "open"
 
 
-def test_an_interrupted_wait_of_a_thread_goes_on_in_the_background(slow_node):
+@pytest.mark.parametrize("is_following", [False, True])
+def test_an_interrupted_wait_of_a_thread_goes_on_in_the_background(slow_node, is_following):
     """Here a signal handler raises the exception. The Timeout of gevent does the same."""
 
     def interrupt(node, request):
-        if isinstance(request, QueryRequest) and node.asked(QueryRequest) == 1:
+        if not is_interrupted.is_set() and isinstance(request, QueryRequest | WatchRequest):
+            is_interrupted.set()
             signal.pthread_kill(main, signal.SIGUSR1)
             return SILENCE
-        if isinstance(request, StateRequest):
+        if isinstance(request, WatchRequest if is_following else StateRequest):
             has_gone_on.set()
         return None
 
     def raise_timeout(*_):
         raise TimeoutError
 
-    main, has_gone_on = threading.get_ident(), threading.Event()
-    slow_node.script = interrupt
+    main = threading.get_ident()
+    is_interrupted, has_gone_on = threading.Event(), threading.Event()
     before = signal.signal(signal.SIGUSR1, raise_timeout)
     try:
         with Client(slow_node.endpoint, timeout_s=TIMEOUT_S) as client:
             watch = client.watch("valve", after=0)
+            if is_following:
+                watch.wait()
+                slow_node.cluster.put(b"valve", b"open")
+            slow_node.script = interrupt
             with pytest.raises(TimeoutError):
                 watch.wait()
             assert has_gone_on.wait(TIMEOUT_S)
