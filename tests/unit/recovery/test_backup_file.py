@@ -1,5 +1,6 @@
 """Backup files: what is written is read again, and damage is found before anything is used."""
 
+import base64
 import errno
 import gzip
 import io
@@ -164,6 +165,10 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'{"key": "a", "value": "1", "value": "2"}', "line 1: the field 'value' is given twice"),
         (b'{"entries": [],\n"entries": []}', "line 2: the field 'entries' is given twice"),
         (b'{"room/attic": "21.5"}', "use `raftpi import --object`"),
+        (
+            b'[{"LockIndex":0,"Key":"f/x","Flags":0,"Value":"ODA4MA=="}]',
+            "entry 1: .* Consul: make the file with `consul kv export`$",
+        ),
         (b'{"kvs": [{"key": "YQ==", "mod_revision": 4}]}', "without --keys-only"),
         ('{"key": "k├╝che", "value": ""}'.encode("utf-16"), "code page has changed.*küche"),
     ],
@@ -284,7 +289,38 @@ def test_base64_without_flags_is_kept_with_a_note(value: str, other: dict[str, o
     found = opened(json.dumps([{"key": "a", **other}, {"key": "b", "value": value}]).encode())
     assert [item.value for item in found.items()] == [b"on", value.encode()]
     [note] = found.notes
-    assert "look like base64 are stored as they are: 1, the first in entry 2." in note
+    assert "look like base64, and are stored as they are: 'b'. " in note
+
+
+@pytest.mark.parametrize(
+    "text", ["pi1", "eu1", "10s", "Yes", "Bob", "GET", "105", "1.5", "50%", "on\n"]
+)
+def test_the_base64_of_a_short_value_gets_the_note(text: str) -> None:
+    entry = {"key": "a", "value": base64.b64encode(text.encode()).decode()}
+    found = opened(json.dumps([entry]).encode())
+    list(found.items())
+    assert len(found.notes) == 1
+
+
+def test_the_advice_for_base64_leaves_plain_values_alone() -> None:
+    values = {"debug": "true", "port": "ODA4MA==", "year": "2027", "board": "cGkx"}
+    entries = [{"key": key, "value": value} for key, value in values.items()]
+    found = opened(json.dumps(entries).encode())
+    list(found.items())
+    [note] = found.notes
+    assert 'add "flags": 0 to only those entries' in note
+    for entry in entries:
+        if repr(entry["key"]) in note:
+            entry["flags"] = 0
+    again = opened(json.dumps(entries).encode())
+    assert [item.value for item in again.items()] == [b"true", b"8080", b"2027", b"pi1"]
+    assert again.notes == []
+
+
+def test_the_note_about_base64_names_only_the_first_keys() -> None:
+    found = opened(json.dumps([{"key": key, "value": "b24="} for key in "abcdefg"]).encode())
+    list(found.items())
+    assert ": 'a', 'b', 'c', 'd', 'e' and 2 more. " in found.notes[0]
 
 
 def test_ordinary_values_and_exports_get_no_note_about_base64() -> None:
@@ -296,6 +332,14 @@ def test_ordinary_values_and_exports_get_no_note_about_base64() -> None:
         "true",
         "auto",
         "open",
+        "True",
+        "None",
+        "Slow",
+        "HTML",
+        "SHA1",
+        "ends",
+        "eth0",
+        "2027",
         "21.5",
         "disabled",
         "küche",
