@@ -11,6 +11,7 @@ from raftpi.errors import RaftpiError
 from raftpi.health.readiness import why_not_ready
 from raftpi.status import NodeStatus
 from raftpi.system import clock
+from raftpi.system.durations import LONGEST_POLL_S
 
 TIMEOUT_S = 1.0
 
@@ -40,5 +41,5 @@ def _own_status(config: Config, timeout_s: float) -> NodeStatus | None:
     deadline_us = clock.now_us() + timeout_s * 1e6
     with closing(StatusFeeds({config.node.id: f"ipc://{path}"})) as feeds:
         while not (statuses := feeds.read()) and (left_us := deadline_us - clock.now_us()) > 0:
-            feeds.wait(left_us / 1e6)
+            feeds.wait(min(left_us / 1e6, LONGEST_POLL_S))
     return statuses.get(config.node.id)

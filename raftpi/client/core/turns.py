@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from raftpi.client.core.caller import FOREVER_US
 from raftpi.errors import Unavailable
-from raftpi.system.durations import plain_number
+from raftpi.system.durations import rounded_number
 
 # A call waits for this part of its timeout. If it could wait to the end, then under a lasting
 # overload every call would begin too late to succeed.
@@ -83,7 +83,7 @@ class Turns:
     def check(self, turn: Turn, timeout_us: int) -> None:
         """Raise Unavailable unless the call may go on after it has waited."""
         if not turn.is_due:
-            waited_s = plain_number(round(waiting_s(timeout_us), 3))
+            waited_s = rounded_number(waiting_s(timeout_us))
             raise Unavailable(
                 f"not sent: it has waited {waited_s} s for {self._what}. "
                 "There are too many, or the cluster does not answer them"

@@ -45,6 +45,7 @@ def test_command_and_gateway_follow_their_own_daemon(make_cluster, capsys):
         assert wait_for_gateways(cluster.directory, spawn_gateways(cluster.directory)) == ()
         wait_for(0, 200)
         assert capsys.readouterr().out.splitlines()[-1] == "ready"
+        assert ready(node, "--timeout", "30d") == 0
         for fail, repair in ((cluster.pause, cluster.resume), (cluster.kill, cluster.start_node)):
             fail(1)
             wait_for(1, 503)

@@ -1,6 +1,7 @@
 """`raftpi status`: output, exit codes and `--watch`."""
 
 import json
+import threading
 from dataclasses import replace
 
 import pytest
@@ -120,6 +121,20 @@ def test_watching_repeats_the_table_until_it_is_interrupted(
     assert out.count("LAMP") == 3
     assert "\x1b" not in out
     assert pauses == [7, 7, 7]
+
+
+def test_watching_with_a_huge_interval_sleeps_until_it_is_interrupted(
+    client: FakeClient, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.surveyed = [LEADER]
+
+    def pause(duration_s: float) -> None:
+        assert 365 * 86_400 < duration_s < threading.TIMEOUT_MAX
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("raftpi.cli.commands.status.time.sleep", pause)
+    code, _, err = run("status", "--watch", "--interval", "999999d")
+    assert (code, err) == (130, "")
 
 
 def test_watching_as_json_is_one_document_a_line(

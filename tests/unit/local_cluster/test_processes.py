@@ -35,6 +35,13 @@ def test_a_daemon_does_not_inherit_the_notify_socket(
     assert log.read_text() == "None\n"
 
 
+def test_a_daemon_is_stopped_with_a_timeout_of_a_month(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    pid = spawn(("/bin/sh", "-c", "echo runs; exec sleep 60"), log)
+    wait_until(lambda: log.read_text() == "runs\n", "the daemon runs", 30)
+    assert processes.send(pid, "", signal.SIGTERM, 30 * 86_400)
+
+
 def test_a_python_for_an_old_c_library_starts_and_ends_a_daemon(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
