@@ -66,6 +66,7 @@ def test_a_command_within_the_limits_may_enter_the_log(command: ClientCommand) -
         ),
         (Lock(name=KEY + b"k", lease=1), "name has 11 bytes"),
         (Lock(name=KEY, lease=1, value=KEY + b"k"), "the value of the lock has 11 bytes"),
+        (Transaction(ttl_ms=400 * 86_400_000), "the time to live can be at most 365 days"),
         (Lock(name=b"", lease=1), "the name of the lock is empty"),
         (Unlock(name=b"", lease=1, request=1), "the name of the lock is empty"),
     ],
