@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 STATUS_TIMEOUT_S = 1.0
 FOLLOW_POLL_S = 0.2
+# The gateways of local clusters have the ports above this one.
+SPARE_WEB_ADDRESS = "127.0.0.1:8000"
 
 
 def start(arguments: "Namespace") -> int:
@@ -96,15 +98,25 @@ def _start_gateways(cluster: LocalCluster, node_ids: "Collection[int] | None" = 
 
 def _explain_missing_dashboard(cluster: LocalCluster) -> None:
     """Say how to get a dashboard, if its packages are missing or the nodes have no gateways."""
-    if not has_web():
+    first = cluster.nodes[0]
+    if has_web() and first.http:
+        return
+    if has_web():
+        print_note(
+            "no dashboard: this cluster was made with --no-web, or before the dashboard's packages "
+            "were installed. A new cluster has one"
+        )
+    else:
         print_note(
             "no dashboard: its packages are missing. In the clone, run: pip install -e '.[demo]'"
         )
-    elif not any(node.http for node in cluster.nodes):
+    if first.http:
+        print_note(f"then repeat this command, and open {first.http}")
+    else:
         print_note(
-            "no dashboard: this cluster was made with --no-web, or before the dashboard's packages "
-            "were installed. A new cluster has one. For this one, run: "
-            f"raftpi web --config {quoted(cluster.nodes[0].config)}"
+            f"to get this cluster's dashboard at http://{SPARE_WEB_ADDRESS}, keep this running in "
+            f"another terminal: raftpi web --config {quoted(first.config)} "
+            f"--listen {SPARE_WEB_ADDRESS}"
         )
 
 

@@ -179,10 +179,33 @@ def test_a_cluster_without_gateways_on_request(
     assert "dashboard" not in out + err
 
 
-def test_missing_packages_of_the_dashboard_are_named(directory: Path, run: Run) -> None:
+def assert_advises_a_gateway(err: str, directory: Path) -> None:
+    text, _, command = err.partition("keep this running in another terminal: ")
+    config = f"{directory}/pi1/raftpi.toml"
+    assert "http://127.0.0.1:8000" in text
+    assert shlex.split(command) == [
+        "raftpi",
+        "web",
+        "--config",
+        config,
+        "--listen",
+        "127.0.0.1:8000",
+    ]
+
+
+def test_the_first_advice_for_a_dashboard_is_complete(directory: Path, run: Run) -> None:
     code, _, err = run("start", "--nodes", "1")
     assert code == 0
     assert err.startswith("raftpi: no dashboard: its packages are missing")
+    assert "pip install" in err
+    assert_advises_a_gateway(err, directory)
+
+
+def test_a_cluster_with_gateways_needs_only_the_packages(directory: Path, run: Run) -> None:
+    made = StandInCluster.open_or_create(directory, 1, None, web=True)
+    code, _, err = run("start")
+    assert code == 0
+    assert err.endswith(f"then repeat this command, and open {made.nodes[0].http}\n")
 
 
 @pytest.mark.parametrize("has_packages", [False, True], ids=["no packages", "--no-web"])
@@ -194,8 +217,8 @@ def test_a_later_start_says_how_to_get_a_dashboard(
     run("stop")
     monkeypatch.setattr(cluster_module, "has_web", lambda: True)
     code, _, err = run("start")
-    advice = shlex.split(err.partition("For this one, run: ")[2])
-    assert (code, advice) == (0, ["raftpi", "web", "--config", f"{directory}/pi1/raftpi.toml"])
+    assert code == 0
+    assert_advises_a_gateway(err, directory)
     assert "dashboard" not in run("start", "--no-web")[2]
 
 
