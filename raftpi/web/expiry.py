@@ -14,10 +14,18 @@ from raftpi.web.endpoint import LEASE, NUMBER, Problem, Schema, number_in_query
 
 WRONG_NAMES = ("ttl_ms", "TTL", "expire")
 
-DURATION: Schema = {"type": "string", "pattern": "^[1-9][0-9]{0,2}(ms|s|m|h)$"}
+_AMOUNT = r"[0-9]+(\.[0-9]+)?"
+_UNIT = " ?(us|ms|s|min|m|h|d)"
+# Such as `30`, `1.5s` or `1min 30s`. A pattern cannot state the range, so the descriptions do.
+DURATION: Schema = {"type": "string", "pattern": f"^{_AMOUNT}({_UNIT}( {_AMOUNT}{_UNIT})*)?$"}
 TTL_S: Schema = {**NUMBER, "exclusiveMinimum": 0, "maximum": MAX_TTL_S}
 TTL_PARAMETERS: tuple[Schema, ...] = (
-    {"in": "query", "name": "ttl", "schema": DURATION, "description": "time to live, with a unit"},
+    {
+        "in": "query",
+        "name": "ttl",
+        "schema": DURATION,
+        "description": f"time to live, like 30s or 1.5h; above 0, and at most {MAX_TTL_S}s",
+    },
     {"in": "query", "name": "ttl_s", "schema": TTL_S, "description": "the same in seconds"},
 )
 LEASE_PARAMETER: Schema = {

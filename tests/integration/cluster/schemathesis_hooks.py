@@ -4,6 +4,8 @@ import re
 
 import schemathesis
 
+from raftpi.formats.json_documents import MAX_TTL_S
+from raftpi.formats.units import parse_duration_s
 from raftpi.web.expiry import DURATION
 
 NEED_ONE = {"/v1/leases": {"ttl", "ttl_s"}, "/v1/locks/{name}": {"lease"}}
@@ -11,8 +13,12 @@ NEED_ONE = {"/v1/leases": {"ttl", "ttl_s"}, "/v1/locks/{name}": {"lease"}}
 
 @schemathesis.hook
 def filter_case(context, case):
-    # The pattern describes the simplest durations. The gateway accepts more.
-    if not re.match(DURATION["pattern"], str((case.query or {}).get("ttl", "1s"))):
+    ttl = str((case.query or {}).get("ttl", "1s"))
+    # The gateway also accepts rare forms of numbers, such as 1e3.
+    if not re.fullmatch(DURATION["pattern"], ttl):
+        return False
+    # A pattern cannot state the range.
+    if not 0 < parse_duration_s(ttl) <= MAX_TTL_S:
         return False
     parts = [part for part in (case.query, case.body) if isinstance(part, dict)]
     given = [name for part in parts for name in part if name in ("ttl", "ttl_s", "lease")]

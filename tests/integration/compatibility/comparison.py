@@ -5,6 +5,7 @@ lists more items. The values of some keys may differ in one direction, so that m
 before.
 """
 
+import re
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
@@ -17,6 +18,12 @@ REQUIRED = "required"
 CHOICE = "anyOf"
 # Wrong results of a release. A transaction without a body succeeded, and did nothing.
 CORRECTED = ("/v1/transaction / post / required: body is new",)
+# Patterns of a release, each with all the texts that it allows.
+PATTERNS = {
+    "^[1-9][0-9]{0,2}(ms|s|m|h)$": [
+        f"{number}{unit}" for number in range(1, 1000) for unit in ("ms", "s", "m", "h")
+    ],
+}
 # Here a running cluster gives null for what it has not measured or heard yet.
 MEASURED = (" / wear / ", " / report / ", " / peer_delay_us", "GET /v1/events / ")
 
@@ -61,6 +68,8 @@ def _may_be_unknown(released: Any, where: str) -> bool:
 def _is_wider(name: str, released: Any, today: Any) -> bool:
     if name == "words":  # a required argument may become optional
         return (released, today) == (1, "?")
+    if name == "pattern" and isinstance(released, str) and released in PATTERNS:
+        return all(re.search(today, text) for text in PATTERNS[released])
     if name in LIMITS_BELOW:
         return bool(today <= released)
     return bool(name in LIMITS_ABOVE and today >= released)

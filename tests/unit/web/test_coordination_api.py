@@ -1,5 +1,7 @@
 """Transactions, leases and locks over HTTP, with the real state machine."""
 
+import re
+
 import pytest
 from starlette.testclient import TestClient
 
@@ -120,6 +122,16 @@ def test_a_wrong_time_to_live_or_lease_is_refused(http, method, path):
         assert (refused.status_code, refused.json()["outcome"]) == (400, "failed"), query
     assert http.get("/v1/kv/k").status_code == 404
     assert http.request(method, f"{path}?nocache=1", json=SET_K).status_code == 200
+
+
+@pytest.mark.parametrize(
+    "ttl", ["30d", "3600s", "1.5s", "8760h", "10", "1.5 h", "1min 30s", "soon", "-1s", "5w", "1s 5"]
+)
+def test_the_pattern_of_a_time_to_live_allows_what_the_gateway_accepts(http, ttl):
+    parameters = http.get("/openapi.json").json()["paths"]["/v1/leases"]["post"]["parameters"]
+    [pattern] = [one["schema"]["pattern"] for one in parameters if one["name"] == "ttl"]
+    is_accepted = http.post("/v1/leases", params={"ttl": ttl}).status_code == 200
+    assert bool(re.search(pattern, ttl)) == is_accepted
 
 
 def test_the_query_must_not_contradict_the_body(http):
