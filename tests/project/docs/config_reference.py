@@ -187,7 +187,8 @@ SECTION_NOTES = {
     " the board itself.\n\n"
     "A board behind NAT is the exception to equal tables. Write its private address into its own "
     "file, and the address of the router into those of the others. The router must forward "
-    "[its ports](SECURITY.md#ports-for-a-firewall).",
+    "[its ports](SECURITY.md#ports-for-a-firewall). `make boards` overwrites these files, so you "
+    "must repeat the change after each run.",
 }
 
 
