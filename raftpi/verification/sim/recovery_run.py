@@ -15,6 +15,8 @@ again before it has granted its first lock. In addition, the run checks that
 - each new cluster names all earlier ones that its backup and directories descend from, and stops
   their boards
 - each watch gets a reset before anything of a new cluster
+
+At last, other programs meet wiped boards and second clusters (other_clusters.py).
 """
 
 from collections.abc import Callable, Sequence
@@ -38,6 +40,7 @@ from raftpi.verification.sim.faults import Faults
 from raftpi.verification.sim.network import NetworkConditions
 from raftpi.verification.sim.node_driver import DIRECTORY, SimulatedNode
 from raftpi.verification.sim.operator_commands import Operator
+from raftpi.verification.sim.other_clusters import OtherClusters
 from raftpi.verification.sim.plan import SimulationPlan
 from raftpi.verification.sim.trace import CommitHistory
 from raftpi.verification.sim.virtual_time import SeededRandom, Violation
@@ -128,6 +131,10 @@ class RecoveryRun:
         self._wait(ttl_us)
         long_user.busy = False
         self._finish()
+
+    def run_other_clusters(self) -> None:
+        """Run the last part, after all clients have ended. It may destroy the cluster."""
+        OtherClusters(self._cluster, self._plan, self._checks.reference).run()
 
     # --- backups ------------------------------------------------------------------------------
 
