@@ -16,7 +16,7 @@ from tests.integration.cluster.sites import LIMIT_S, Site, give_trust, keys_of
 from tests.integration.compatibility.versions import TODAY, Version
 from tests.support.waiting import wait_until
 
-REPLACED, FOUND = "the cluster was replaced", "a watch finds only the node"
+REPLACED, FOUND = "the cluster was replaced", "only the node at"
 
 
 class Running:
