@@ -16,6 +16,7 @@ from raftpi.transport.sockets import (
     AddressNotReady,
     Context,
 )
+from tests.support.memory import allocated_bytes
 from tests.support.ports import closed_endpoint, free_endpoint, free_port
 from tests.support.waiting import wait_for
 
@@ -185,6 +186,30 @@ def test_a_restarted_peer_gets_no_stale_frames(context: Context) -> None:
     assert b"stale" not in receive_count(again, 1)
     again.close()
     assert wait_for(one.lost, [one.receiving_socket, *one.monitors()]) == [2]
+
+
+def test_lost_connections_leave_no_memory_behind_although_nothing_is_sent(context: Context) -> None:
+    one = sender(context, endpoint := free_endpoint())
+    monitors = [connections[2].monitor for connections in one._connections]
+
+    def wait_until_connected(wanted: bool) -> None:
+        def is_so() -> bool:
+            one.lost()
+            return all(monitor.connected == wanted for monitor in monitors)
+
+        wait_for(is_so, one.monitors())
+
+    def bytes_after(loss_count: int) -> int:
+        for _ in range(loss_count):
+            two = wait_for(lambda: try_to_bind(context, endpoint))
+            wait_until_connected(True)
+            two.close()
+            wait_until_connected(False)
+        return allocated_bytes()
+
+    before_bytes = bytes_after(2)
+    # The queues of one connection have about 50 KB.
+    assert bytes_after(10) - before_bytes < 250_000
 
 
 def try_to_bind(context: Context, endpoint: str) -> PeerSockets | None:
