@@ -65,6 +65,12 @@ class Machine:
         self._nspawn: subprocess.Popen[bytes] | None = None
         self._init: int | None = None
 
+    @property
+    def pid(self) -> int:
+        """The process id that the systemd of the running container has outside of it."""
+        assert self._init is not None
+        return self._init
+
     def switch_on(self) -> None:
         """Boot, and wait until systemd answers."""
         script = ""
