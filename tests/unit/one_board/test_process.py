@@ -61,8 +61,7 @@ def test_an_error_of_a_job_ends_the_process_at_once(parts):
 def test_an_error_in_a_thread_ends_the_whole_process(parts, monkeypatch):
     errors = queue.SimpleQueue()
     monkeypatch.setattr(threading, "excepthook", errors.put)
-    monkeypatch.setattr(process, "make_lease_call", Mock(side_effect=OSError))
-    parts.follower.calls.return_value = [Mock()]
+    monkeypatch.setattr(process, "make_shared_call", Mock(side_effect=OSError))
     parts.holder.state = State.ENDED
     parts.start().serve(parts.client)
     assert errors.get().exc_type is Exited
