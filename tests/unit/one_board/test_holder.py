@@ -70,6 +70,16 @@ def test_the_service_stays_through_a_gap(entry, timing_name, gap_s, keeps_carrie
     assert len(rig.starts) == 1
 
 
+def test_a_standby_notices_at_once_that_a_renewal_was_refused():
+    rig = rig_with(HEATER)
+    holder = rig.settle()
+    standby = next(board for board in rig.boards if board is not holder)
+    [lease] = standby._leases.renewed.values()
+    lease.give_up("it was revoked")
+    standby._leases.wake()
+    assert rig.until(lambda: standby.request.silence, 30) < 0.01
+
+
 def test_jobs_and_other_timings_keep_their_time_to_live():
     job = HEATER._replace(calendar="03:00")
     assert [timing.ttl_s(job, name) for name in ("wired", "wifi", "slow")] == [38, 38, 38]
