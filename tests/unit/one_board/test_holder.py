@@ -8,8 +8,9 @@ import pytest
 from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.install import verify
-from raftpi.one_board.rules import timing
+from raftpi.one_board.rules import timing, wish_follower
 from raftpi.one_board.rules.failures import FindingKind
+from raftpi.verification.sim.client_machine import OWN_SOCKET, VirtualCaller
 from tests.unit.one_board.rig import Rig
 
 HEATER = Entry("heater", "heater.service")
@@ -78,6 +79,33 @@ def test_a_standby_notices_at_once_that_a_renewal_was_refused():
     lease.give_up("it was revoked")
     standby._leases.wake()
     assert rig.until(lambda: standby.request.silence, 30) < 0.01
+
+
+def test_the_watches_of_a_standby_return_to_the_leader_and_to_its_own_node(monkeypatch):
+    monkeypatch.setattr(wish_follower, "RETURN_US", 30_000_000)
+    rig = Rig(HEATER)
+    for board in rig.boards:
+        board.machine.place_on(rig.cluster.boards[board.number], knows_others=True)
+    holder = rig.start().settle()
+    old = rig.cluster.leader()
+    standby = next(one for one in rig.boards if one is not holder and one.number != old)
+    [new] = {1, 2, 3} - {old, standby.number}
+    standby.follower._watch.endpoint = standby.machine.endpoints[1]  # as after a restart
+    rig.cluster.boards[old].transfer("asked", new)
+    rig.run(90)
+
+    asked = set()
+    send = VirtualCaller.send
+
+    def record(caller, endpoint, request, now_us):
+        if caller in standby.machine.threads:
+            asked.add(standby.machine.boards[endpoint])
+        return send(caller, endpoint, request, now_us)
+
+    monkeypatch.setattr(VirtualCaller, "send", record)
+    rig.run(60)
+    assert asked == {rig.cluster.boards[new], rig.cluster.boards[standby.number]}
+    assert standby.follower._watch.endpoint == OWN_SOCKET
 
 
 def test_jobs_and_other_timings_keep_their_time_to_live():
