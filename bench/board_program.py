@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from bench.program import TIMEOUT_S, VALUE, Operations
+from bench.slow_core import catch_up
 
 # etcd's lease is not renewed, so it must last for the whole run.
 LOCK_TTL_S = 3600
@@ -62,9 +63,11 @@ def pyetcd(endpoint: str) -> Operations:
 
 
 def timed(call: Callable[..., Any], *arguments: object) -> Any:
+    catch_up()
     began_s = time.monotonic()
     result = call(*arguments)
     assert result
+    catch_up()
     print(began_s, time.monotonic(), flush=True)
     return result
 

@@ -2,7 +2,7 @@
 
 Each system has its own cluster and network. Their calls mostly wait, so they run at the same time.
 etcd runs twice, with a client of the board's own member and with one of the leader, and the better
-figure counts.
+figure counts. With `--slow-cores`, both systems run as if a Pi 4 led two Zero 2 W.
 """
 
 import argparse
@@ -24,6 +24,7 @@ from bench.compare import SYSTEMS, named_system
 from bench.rows import PROFILES, ROUND_COUNT, WIFI_NETWORK
 from bench.systems.cluster import NODES, Cluster
 from bench.systems.etcd import EtcdAtLeader
+from bench.turns.programs import ZERO_FACTOR
 
 # The name of these rows in the stored results.
 PROFILE = "board"
@@ -34,6 +35,8 @@ LOSS, LOSSY_CALL_COUNT = 0.01, 2000
 # Between two calls, so that the nodes can finish the work of the first.
 PAUSE_S = 0.002
 AT_LEADER = "etcd at the leader"
+# How many times as long as a core of this machine that of a Pi 4 is assumed to need.
+PI_4_FACTOR = 4
 
 # By row and system.
 Found = dict[str, dict[str, results.Figures]]
@@ -42,7 +45,8 @@ Found = dict[str, dict[str, results.Figures]]
 class Boards:
     """A cluster with a program on one follower's board, and a watcher on that of the other."""
 
-    def __init__(self, cluster: Cluster, link: wifi.Link) -> None:
+    def __init__(self, cluster: Cluster, link: wifi.Link, speed: float | None) -> None:
+        """`speed` is that of the slow cores, where 1 means the assumed factors, or None."""
         self._cluster, self._term, self._link = cluster, cluster.term, link
         # A watch stays with the node that answers first, so the links must already be slow.
         self._set_links(link)
@@ -51,6 +55,8 @@ class Boards:
         # This writes the key, and opens connections and sessions.
         for row in ("put", *ROWS):
             self._time_ms(row)
+        if speed is not None:
+            cluster.slow_down(PI_4_FACTOR / speed, ZERO_FACTOR / speed)
 
     def median_ms(self, row: str, seconds: float) -> float:
         self._set_links(self._link)
@@ -95,17 +101,17 @@ def measure(options: argparse.Namespace) -> Found:
     systems = dict(options.systems)
     if "etcd" in systems:
         systems[AT_LEADER] = EtcdAtLeader
-    settings = WIFI_NETWORK._replace(has_slow_cores=options.slow_cores)
+    settings = WIFI_NETWORK._replace(has_slow_cores=options.slow_cores is not None)
     link = wifi.CABLE if options.cables else wifi.WIFI
     found: Found = {row: {name: {} for name in systems} for row in options.rows}
-    # With cables, the systems would compete for the processors.
-    thread_count = 1 if options.in_turns or options.cables else len(systems)
+    would_compete_for_processors = options.cables or settings.has_slow_cores
+    thread_count = 1 if options.in_turns or would_compete_for_processors else len(systems)
     with ThreadPoolExecutor(thread_count) as threads, ExitStack() as stack:
         boards = {}
         for name, make in systems.items():
             directory = Path(stack.enter_context(TemporaryDirectory(prefix="raftpi-bench-")))
             cluster = make(directory, PROFILES["card"].sync_s, settings)
-            boards[name] = Boards(stack.enter_context(cluster), link)
+            boards[name] = Boards(stack.enter_context(cluster), link, options.slow_cores)
 
         def add(row: str, figure: str, method: methodcaller) -> None:
             for name, value in zip(boards, threads.map(method, boards.values()), strict=True):
@@ -121,6 +127,11 @@ def measure(options: argparse.Namespace) -> Found:
             if not each.has_same_term():
                 raise RuntimeError(f"{name} had an election, so the program's board may have led")
     return found
+
+
+def profile_of(speed: float | None) -> str:
+    """Return the name in the stored results of the rows with slow cores of this speed."""
+    return PROFILE if speed is None else f"{PROFILE}, slow cores at {speed:g}"
 
 
 def keep_better_of_etcd(found: Found) -> None:
@@ -155,18 +166,25 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--calls", type=int, default=LOSSY_CALL_COUNT, help="for each percentile; 0 leaves it out")
     add("--in-turns", action="store_true", help="measure one system at a time")
     add("--cables", action="store_true", help="in place of Wi-Fi; implies --in-turns")
-    add("--slow-cores", action="store_true", help="as if a Pi 4 led two Zero 2 W; not for etcd")
+    add(
+        "--slow-cores",
+        nargs="?",
+        const=1.0,
+        type=float,
+        metavar="SPEED",
+        help="as if a Pi 4 led two Zero 2 W, or at this part of their speed; implies --in-turns",
+    )
     add("--store", action="store_true", help="replace these rows in the results of the manual")
     options = parser.parse_args(words)
     systems = dict(options.systems)
     if options.rounds < 1 or options.calls < 0:
         parser.error("--rounds must be at least 1, and --calls at least 0")
-    if options.slow_cores and "etcd" in systems:
-        parser.error("--slow-cores needs --systems without etcd")
+    if options.slow_cores is not None and not 0 < options.slow_cores <= PI_4_FACTOR:
+        parser.error(f"the speed of --slow-cores must be above 0, and at most {PI_4_FACTOR}")
     if options.store:
         if options.cables or not systems.keys() >= SYSTEMS.keys():
             parser.error("--store needs raftpi and etcd on Wi-Fi")
-        if options.calls < LOSSY_CALL_COUNT:
+        if options.slow_cores is None and options.calls < LOSSY_CALL_COUNT:
             parser.error(f"--store needs at least {LOSSY_CALL_COUNT} calls")
         if not results.is_comparable():
             parser.error("no results of this machine and these versions are stored: run make bench")
@@ -181,7 +199,8 @@ def main() -> None:
     keep_better_of_etcd(found)
     _print_medians(found)
     if options.store:
-        results.write({PROFILE: {row: {s: found[row][s] for s in SYSTEMS} for row in found}})
+        profile = profile_of(options.slow_cores)
+        results.write({profile: {row: {s: found[row][s] for s in SYSTEMS} for row in found}})
 
 
 if __name__ == "__main__":

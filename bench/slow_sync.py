@@ -7,13 +7,14 @@ delay (seccomp_unotify(2)). Unlike LD_PRELOAD, this also works for programs in G
 
 import ctypes
 import fcntl
+import heapq
 import os
 import platform
 import select
 import struct
 import sys
 import time
-from collections import deque
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from raftpi.local_cluster.pidfd import open_process
@@ -28,21 +29,28 @@ SET_NO_NEW_PRIVS, SET_MODE_FILTER = 38, 1
 SPEC_ALLOW, NEW_LISTENER, WAIT_KILLABLE_RECV = 4, 8, 32
 RECEIVE, SEND, NOTIFICATION_BYTES, CONTINUE = 0xC0502100, 0xC0182101, 80, 1
 RWF_DSYNC, RWF_SYNC = 2, 4
+SYNC_FLAGS = RWF_DSYNC | RWF_SYNC
 
 
 def stop_syncs() -> int:
     """Install the filter in this process, and return the descriptor of its notifications."""
-    seccomp, fsync, fdatasync, pwritev2 = CALLS[platform.machine()]
+    _, fsync, fdatasync, pwritev2 = CALLS[platform.machine()]
     steps = [
         (LOAD, 0, 0, NUMBER_OFFSET),
         (JUMP_IF_EQUAL, 5, 0, fsync),
         (JUMP_IF_EQUAL, 4, 0, fdatasync),
         (JUMP_IF_EQUAL, 0, 2, pwritev2),
         (LOAD, 0, 0, SIXTH_ARGUMENT_OFFSET),
-        (JUMP_IF_SET, 1, 0, RWF_DSYNC | RWF_SYNC),
+        (JUMP_IF_SET, 1, 0, SYNC_FLAGS),
         (RETURN, 0, 0, ALLOW),
         (RETURN, 0, 0, NOTIFY),
     ]
+    return install_filter(steps)
+
+
+def install_filter(steps: Sequence[tuple[int, int, int, int]]) -> int:
+    """Do the same with any program for seccomp."""
+    seccomp = CALLS[platform.machine()][0]
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     program = struct.pack("HP", len(steps), ctypes.addressof(code))
     libc = ctypes.CDLL(None, use_errno=True)
@@ -54,9 +62,12 @@ def stop_syncs() -> int:
     return listener
 
 
-def delay_syncs(listener: int, delay_s: float, pidfd: int) -> None:
-    """Let each sync continue after the delay, until the process of `pidfd` has ended."""
-    waiting: deque[tuple[float, bytes]] = deque()
+def delay_calls(listener: int, delay_s: Callable[[bytes], float], pidfd: int) -> None:
+    """Let each call continue after the delay for its notification, until `pidfd` has ended."""
+    # This process ends a moment after the program, and must not keep its file system busy.
+    os.chdir("/")
+    os.closerange(0, 3)
+    waiting: list[tuple[float, bytes]] = []
     while True:
         wait_s = max(0.0, waiting[0][0] - time.monotonic()) if waiting else None
         ready, _, _ = select.select([listener, pidfd], [], [], wait_s)
@@ -65,21 +76,19 @@ def delay_syncs(listener: int, delay_s: float, pidfd: int) -> None:
         with suppress(FileNotFoundError):  # a signal has interrupted the call
             if ready:
                 notification = fcntl.ioctl(listener, RECEIVE, bytes(NOTIFICATION_BYTES))
-                waiting.append((time.monotonic() + delay_s, notification[:8]))
+                due_s = time.monotonic() + delay_s(notification)
+                heapq.heappush(waiting, (due_s, notification[:8]))
             else:
-                fcntl.ioctl(
-                    listener, SEND, waiting.popleft()[1] + struct.pack("qiI", 0, 0, CONTINUE)
-                )
+                _, call_id = heapq.heappop(waiting)
+                fcntl.ioctl(listener, SEND, call_id + struct.pack("qiI", 0, 0, CONTINUE))
 
 
 def main() -> None:
     pidfd, listener = open_process(os.getpid()), stop_syncs()
     if os.fork():
         os.execvp(sys.argv[2], sys.argv[2:])
-    # This process ends a moment after the program, and must not keep its file system busy.
-    os.chdir("/")
-    os.closerange(0, 3)
-    delay_syncs(listener, float(sys.argv[1]), pidfd)
+    sync_s = float(sys.argv[1])
+    delay_calls(listener, lambda _: sync_s, pidfd)
 
 
 if __name__ == "__main__":

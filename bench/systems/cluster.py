@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from bench import slow_sync, wifi
+from bench import slow_core, slow_sync, wifi
 from bench.load.client import Client
 from bench.load.connection import TIMEOUT_S, Address, Failed
 from raftpi.errors import RaftpiError
@@ -29,7 +29,7 @@ class Settings(NamedTuple):
 
     `timing` names a timing of raftpi; etcd then gets the same election timeout. Only raftpi has
     `lease_reads`. With `has_network`, each node is a host of a simulated network, which needs root.
-    With `has_slow_cores`, raftpi runs as if a Pi 4 led two Zero 2 W.
+    With `has_slow_cores`, `Cluster.slow_down` can slow the nodes and the programs on their boards.
     """
 
     timing: str | None = None
@@ -58,7 +58,7 @@ class Cluster(ABC):
         self.network = wifi.Network(dict.fromkeys((*NODES, COMPUTER), wifi.CABLE))
         self._stack = ExitStack()
         self.leader = self.term = 0
-        self._wrapper = [sys.executable, "-I", slow_sync.__file__, str(sync_s)] if sync_s else []
+        self._sync_s = sync_s
         self._base_port = find_base_port(len(NODES))
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._clients: list[Client] = []
@@ -69,6 +69,7 @@ class Cluster(ABC):
                 self._stack.enter_context(self.network)
             # Programs start in this directory. They must not find the benchmark of another tree.
             (self.directory / "bench").symlink_to(OWN_TREE / "bench")
+            self.slow_down(1, 1)
             self._prepare()
             for node in NODES:
                 self.start(node)
@@ -111,6 +112,12 @@ class Cluster(ABC):
         """Run the LED service of each node, if the system has one. Yield the process ids."""
         yield []
 
+    def slow_down(self, leader_factor: float, follower_factor: float) -> None:
+        """With `has_slow_cores`, let the cores of each board need so many times as long."""
+        for node in NODES:
+            factor = leader_factor if node == self.leader else follower_factor
+            slow_core.write_factor(self._factor_path(node), factor)
+
     def disconnect(self) -> None:
         """Close the connections of all clients."""
         while self._clients:
@@ -150,7 +157,7 @@ class Cluster(ABC):
     ) -> subprocess.Popen[str]:
         """Start a program with this directory in its path. It ends with the cluster."""
         program = subprocess.Popen(
-            [*self.network.prefix(node), *map(str, words)],
+            [*self.network.prefix(node), *self._wrapper(node, sync_s=0), *map(str, words)],
             cwd=self.directory,
             env={**os.environ, "PYTHONPATH": str(path)},
             stdin=subprocess.PIPE,
@@ -183,11 +190,22 @@ class Cluster(ABC):
         host, port = self._address(node, kind)
         return f"{scheme}://{host}:{port}"
 
+    def _factor_path(self, node: int) -> Path:
+        return self.directory / f"{node}.factor"
+
+    def _wrapper(self, node: int, sync_s: float) -> list[str]:
+        """Return the words before a command that give it the cores and the disk of its board."""
+        if self.settings.has_slow_cores:
+            words = ["-m", slow_core.__name__, str(self._factor_path(node)), str(sync_s)]
+            # A board has four cores, and Go runs only as many threads as it finds cores.
+            return ["env", "GOMAXPROCS=4", sys.executable, *words]
+        return [sys.executable, "-I", slow_sync.__file__, str(sync_s)] if sync_s else []
+
     def _spawn(self, node: int, words: Sequence[str], env: Mapping[str, str] | None = None) -> None:
         prefix = self.network.prefix(node) if self.settings.has_network else []
         with (self.directory / f"{node}.log").open("wb") as log:
             self._processes[node] = subprocess.Popen(
-                [*prefix, *self._wrapper, *words],
+                [*prefix, *self._wrapper(node, self._sync_s), *words],
                 cwd=self.directory,
                 env=env,
                 stdout=log,

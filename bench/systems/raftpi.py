@@ -24,14 +24,11 @@ from bench.systems.cluster import (
     Settings,
     Status,
 )
-from bench.turns.programs import ZERO_FACTOR
 from raftpi.status import unpack_status
 from raftpi.transport import keys
 from raftpi.transport.client_protocol import StatusRequest, pack_request, unpack_reply
 
 PORTS = {"peer": PEER_PORT, "client": CLIENT_PORT, "status": OTHER_PORT}
-# With slow cores: the node that leads, and how many times as long its core needs.
-PI_4_NODE, PI_4_FACTOR = 1, 4
 
 
 class Raftpi(Cluster):
@@ -47,19 +44,12 @@ class Raftpi(Cluster):
         self._client_key = keys.make_key_pair()
 
     def start(self, node: int) -> None:
-        words = [*self._module_runner(node), "raftpi", "node", "--config", str(self._config(node))]
+        words = [sys.executable, "-m", "raftpi", "node", "--config", str(self._config(node))]
         self._spawn(node, words, self._env)
-
-    def settle(self) -> None:
-        super().settle()
-        while self.settings.has_slow_cores and self.leader != PI_4_NODE:
-            with self._on_computer():
-                self._own_command_ms("transfer", f"pi{PI_4_NODE}")
-            super().settle()
 
     def board_program(self, node: int) -> subprocess.Popen[str]:
         words = ["bench.board_program", "client", self._config(node), self._key_path]
-        return self._start_on_board(node, [*self._module_runner(node), *words], self._tree)
+        return self._start_on_board(node, [sys.executable, "-m", *words], self._tree)
 
     @contextmanager
     def led_services(self) -> Iterator[list[int]]:
@@ -94,11 +84,6 @@ class Raftpi(Cluster):
     def export_ms(self) -> float:
         return self._own_command_ms("export", program.IMPORTED)
 
-    def _module_runner(self, node: int) -> list[str]:
-        """Return the words before the name of a module that runs on the board of this node."""
-        slow_core = ["bench.slow_core", str(PI_4_FACTOR if node == PI_4_NODE else ZERO_FACTOR)]
-        return [sys.executable, "-m", *(slow_core if self.settings.has_slow_cores else [])]
-
     def _own_command_ms(self, *words: object) -> float:
         options = ["--endpoints", self._endpoints(), "--key", self._key_path]
         return self._command_ms([sys.executable, "-m", "raftpi", *words, *options], self._env)
@@ -122,8 +107,7 @@ class Raftpi(Cluster):
             members += "".join(f'{name} = "{url}"\n' for name, url in urls.items())
             del urls["peer"]
             nodes.append(keys.TrustedNode(id=node, name=f"pi{node}", public=pair.public, **urls))
-        role = "admin" if self.settings.has_slow_cores else "ordinary"  # for the transfer
-        client = keys.TrustedClient(name="bench", role=role, public=self._client_key.public)
+        client = keys.TrustedClient(name="bench", role="ordinary", public=self._client_key.public)
         trusted = self.directory / "trusted.toml"
         trusted.write_text(keys.format_trust(keys.Trust(nodes=tuple(nodes), clients=(client,))))
         keys.write_key(self._key_path, self._client_key)

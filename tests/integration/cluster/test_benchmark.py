@@ -1,11 +1,14 @@
 """The benchmark's load generator works with real nodes that have keys, and counts no errors."""
 
 import math
+import platform
+import subprocess
+import sys
 from operator import methodcaller
 
 import pytest
 
-from bench import on_a_board, wifi
+from bench import on_a_board, slow_core, wifi
 from bench.compare import compare, measure
 from bench.load import loop
 from bench.load.connection import Failed
@@ -14,6 +17,7 @@ from bench.systems.etcd import timing_options
 from bench.systems.raftpi import Raftpi
 from raftpi.formats.fixed_texts import NO_QUORUM
 from raftpi.transport.client_protocol import NotLeaderReply, pack_reply
+from tests import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -132,6 +136,27 @@ def test_each_call_on_a_board_crosses_the_simulated_links(cores) -> None:
     assert min(times_ms) > 4 * wifi.WIFI.delay_s * 1000
 
 
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="slow cores need x86-64")
+@pytest.mark.parametrize(("factor", "sync_s", "least_s"), [(20, 0, 0.39), (1, 0.3, 0.3)])
+def test_a_slow_core_multiplies_the_work_and_delays_a_sync(tmp_path, factor, sync_s, least_s):
+    program = f"""
+import os, time
+from bench.slow_core import catch_up, write_factor, Path
+path = Path({str(tmp_path / "factor")!r})
+write_factor(path, {factor})
+catch_up()
+began_s, until_s = time.monotonic(), time.thread_time() + 0.02
+while time.thread_time() < until_s:
+    pass
+os.fsync(os.open(path, os.O_RDONLY))
+print(time.monotonic() - began_s)
+"""
+    slow_core.write_factor(tmp_path / "factor", 1)
+    wrapper = [sys.executable, "-m", "bench.slow_core", tmp_path / "factor", str(sync_s)]
+    said = subprocess.check_output([*wrapper, sys.executable, "-c", program], cwd=ROOT)
+    assert float(said) >= least_s
+
+
 def test_on_a_board_the_better_one_of_each_figure_of_etcd_counts() -> None:
     own = {"value": [1, 5, 5], "lossy_p99_ms": [7]}
     at_leader = {"value": [4, 4, 9], "lossy_p99_ms": [8]}
@@ -140,7 +165,7 @@ def test_on_a_board_the_better_one_of_each_figure_of_etcd_counts() -> None:
     assert found == {"get": {"etcd": {"value": [4, 4, 9], "lossy_p99_ms": [7]}}}
 
 
-@pytest.mark.parametrize("words", ["--cables", "--slow-cores", "--calls 1999", "--systems raftpi"])
+@pytest.mark.parametrize("words", ["--cables", "--calls 1999", "--systems raftpi"])
 def test_other_conditions_on_a_board_are_not_stored(words, monkeypatch) -> None:
     monkeypatch.setattr("bench.results.is_comparable", lambda: True)
     monkeypatch.setattr("os.getuid", lambda: 0)
