@@ -38,6 +38,10 @@ class CallTimes:
         """Return after how long a call of this kind is late."""
         return max(LATE_MIN_US, self._usual_us.get(kind, FIRST_USUAL_US) * LATE_PERCENT // 100)
 
+    def round_trip_us(self) -> int:
+        """Return the usual time of the quickest kind of call, or 0 before the first answer."""
+        return min(self._usual_us.copy().values(), default=0)
+
     def take_early_question(self, now_us: int) -> bool:
         """Return whether a question may follow a late call now.
 
