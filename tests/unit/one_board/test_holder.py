@@ -81,6 +81,23 @@ def test_a_standby_notices_at_once_that_a_renewal_was_refused():
     assert rig.until(lambda: standby.request.silence, 30) < 0.01
 
 
+def test_a_stop_is_seen_at_once_while_the_watch_tries_an_own_node_that_is_cut_off(monkeypatch):
+    monkeypatch.setattr(wish_follower, "RETURN_US", 30_000_000)
+    rig = Rig(HEATER)
+    for board in rig.boards:
+        board.machine.place_on(rig.cluster.boards[board.number], knows_others=True)
+    holder = rig.start().settle()
+    rig.cluster.isolate(holder.number)
+    rig.run(20)
+    moves = []
+    move_to = holder.follower._watch.move_to
+    monkeypatch.setattr(holder.follower._watch, "move_to", lambda to: moves.append(move_to(to)))
+    rig.until(lambda: moves, 100)
+    rig.run(0.2)
+    rig.stop_service()
+    rig.until(lambda: holder.follower.wishes.is_stopped, 1)
+
+
 def test_the_watches_of_a_standby_return_to_the_leader_and_to_its_own_node(monkeypatch):
     monkeypatch.setattr(wish_follower, "RETURN_US", 30_000_000)
     rig = Rig(HEATER)
