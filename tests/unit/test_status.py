@@ -35,6 +35,7 @@ PEERS = st.builds(
     replica_id=NUMBERS,
     voter=st.booleans(),
     heard_us_ago=NUMBERS,
+    silence_us=NUMBERS,
     match_index=NUMBERS,
     delay_us=NUMBERS,
 )
@@ -235,7 +236,7 @@ def test_the_histogram_and_the_wear_keep_the_status_small() -> None:
     )
     bare = replace(STATUS, sync=replace(STATUS.sync, histogram=()), wear=WearStatus())
     assert len(pack_status(full)) - len(pack_status(bare)) < 300
-    assert len(pack_status(full)) < 1700
+    assert len(pack_status(full)) < 1750
 
 
 def test_a_quantile_is_the_bound_of_its_bucket_but_never_above_the_longest() -> None:

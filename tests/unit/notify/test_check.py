@@ -27,6 +27,14 @@ def test_one_board_tells_the_reason_and_the_end_and_no_heartbeat_comes_between(b
     assert end.text.startswith(HEALTHY)
 
 
+def test_a_leader_that_commits_nothing_is_told_and_stops_the_heartbeat(boards):
+    boards.changes[1] = {"commit_wait_us": 40_000_000}
+    (told,) = boards.run(30)
+    assert told.text.startswith("The cluster is down.\n- the leader pi1 has committed nothing")
+    assert "tcp_mtu_probing" in told.text
+    assert boards.heartbeats == []
+
+
 def test_a_replica_that_differs_is_told(boards):
     boards.comparison = Comparison(differing=(Replica(3, "pi3", 103),))
     (told,) = boards.run(1440, step=1440) + boards.run(20)
