@@ -320,6 +320,13 @@ STATUS_OF_0_6 = replace(
         utc_offsets_s=(-18_000, -14_400),
     ),
 )
+# And for those that 0.9.0 added.
+STATUS_OF_0_9 = replace(
+    STATUS_OF_0_6,
+    peers=tuple(replace(peer, silence_us=20_000) for peer in STATUS_OF_0_6.peers),
+    commit_wait_us=31_000_000,
+    certificate_life_us=90_000,
+)
 BARE_STATUS = NodeStatus(
     id=1,
     name="pi1",
@@ -366,6 +373,7 @@ STATUSES: dict[str, object] = {
     "every field of 0.4.0": STATUS_OF_0_4,
     "every field of 0.5.0": STATUS_OF_0_5,
     "every field of 0.6.0": STATUS_OF_0_6,
+    "every field of 0.9.0": STATUS_OF_0_9,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(

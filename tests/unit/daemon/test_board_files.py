@@ -106,12 +106,13 @@ def test_an_enabled_timer_that_never_runs_gets_overdue(config, monkeypatch):
 
 
 def test_the_expiry_is_that_of_the_last_usable_certificate(config: Config, tmp_path: Path) -> None:
-    assert files_of(config).certificate_left_us() == -1
+    assert files_of(config).certificate_left_us() == files_of(config).certificate_life_us == -1
     pem, key, new_key = (tmp_path / name for name in ("web.pem", "web.key", "new.key"))
     make_certificate(pem, key, 3)
     files = files_of(replace(config, web=replace(config.web, certificate=pem, certificate_key=key)))
     with patch("time.time", return_value=time.time() + 4 * 86_400):
         assert files.certificate_left_us() == 0
+        assert round(files.certificate_life_us / DAY_US) == 3
     make_certificate(pem, new_key, 20_000)  # dates from 2050 on have another format
     files.look()
     assert "cannot be used" in files.certificate_failure
@@ -119,6 +120,7 @@ def test_the_expiry_is_that_of_the_last_usable_certificate(config: Config, tmp_p
     new_key.replace(key)
     files.look()
     assert (round(files.certificate_left_us() / DAY_US), files.certificate_failure) == (20_000, "")
+    assert round(files.certificate_life_us / DAY_US) == 20_000
 
 
 def test_a_comparison_does_not_stay_new_after_the_clock_was_set_back(config: Config) -> None:
