@@ -19,7 +19,7 @@ def known_metrics() -> set[str]:
 
 
 def test_prometheus_accepts_the_rules() -> None:
-    assert "16 rules found" in promtool("check", "rules", ALERTS)
+    assert "18 rules found" in promtool("check", "rules", ALERTS)
 
 
 @pytest.mark.slow
