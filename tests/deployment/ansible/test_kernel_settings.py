@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from raftpi.health.no_writes import MTU_REMEDY
 from tests.deployment.ansible.paths import ROLE
 from tests.support.programs import need
 
@@ -44,3 +45,9 @@ def test_the_wifi_address_answers_after_the_cable_is_pulled() -> None:
     words = [*UNSHARE, "sh", "-ec", SCRIPT, "sh", ROLE / "files/sysctl.conf"]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert done.stdout == "answers with the cable\nanswers without it\n", done.stderr
+
+
+def test_the_playbook_sets_what_the_health_check_advises_for_a_wrong_mtu() -> None:
+    """tests/deployment/metrics/faults.py shows that this setting brings the writes back."""
+    lines = (ROLE / "files/sysctl.conf").read_text().replace(" = ", "=").splitlines()
+    assert MTU_REMEDY.split("`")[1].removeprefix("sudo sysctl ") in lines

@@ -71,6 +71,7 @@ tests:
           - {labels: '{alertname="RaftpiMemberSilent"}', value: 1}
           - {labels: '{alertname="RaftpiMemoryFull"}', value: 1}
           - {labels: '{alertname="RaftpiNeedsPerson"}', value: 1}
+          - {labels: '{alertname="RaftpiNoAnswer"}', value: 1}
           - {labels: '{alertname="RaftpiNoLeader"}', value: 1}
           - {labels: '{alertname="RaftpiNodeDown"}', value: 1}
           - {labels: '{alertname="RaftpiNodeLags"}', value: 1}
@@ -148,3 +149,67 @@ tests:
         eval_time: 11m
         exp_samples:
           - {labels: '{alertname="RaftpiProblem"}', value: 1}
+
+  - name: no node answers, in a cluster and nowhere else
+    interval: 15s
+    input_series:
+      - {series: 'up{job="boards off", instance="pi1"}', values: "1x8 0x400"}
+      - {series: 'raftpi_up{job="boards off", instance="pi1"}', values: "1x8 stale"}
+      - {series: 'up{job="daemons down", instance="pi1"}', values: "1x400"}
+      - {series: 'raftpi_up{job="daemons down", instance="pi1"}', values: "1x8 0x400"}
+      - {series: 'up{job="pods gone", instance="pi1"}', values: "1x8 stale"}
+      - {series: 'raftpi_up{job="pods gone", instance="pi1"}', values: "1x8 stale"}
+      - {series: 'up{job="one is left", instance="pi1"}', values: "1x400"}
+      - {series: 'raftpi_up{job="one is left", instance="pi1"}', values: "1x400"}
+      - {series: 'raftpi_up{job="one is left", instance="pi2"}', values: "0x400"}
+      - {series: 'up{job="back", instance="pi1"}', values: "1x8 0x20 1x400"}
+      - {series: 'raftpi_up{job="back", instance="pi1"}', values: "1x8 stale _x20 1x400"}
+      - {series: 'up{job="raftpi-node-exporter", instance="pi1"}', values: "1x20 0x400"}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftpiNoAnswer", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{job="boards off"}', value: 1}
+          - {labels: '{job="daemons down"}', value: 1}
+          - {labels: '{job="pods gone"}', value: 1}
+      - expr: count by (job) (ALERTS{alertname="RaftpiNoAnswer"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{job="boards off"}', value: 1}
+          - {labels: '{job="daemons down"}', value: 1}
+
+  - name: a leader that commits nothing is critical at once, until it commits
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_problem{job="raftpi", instance="pi1", id="no_writes"}', values: "1x4 stale"}
+      - {series: 'raftpi_problem{job="raftpi", instance="pi2", id="no_writes"}', values: "1x4 stale"}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15s
+        exp_samples:
+          - {labels: 'ALERTS{alertname="RaftpiNoWrites", alertstate="firing", job="raftpi", severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 90s}
+
+  - name: daemons that crash again and again have no leader
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_has_leader{job="raftpi", instance="pi1"}', values: "0 stale 0 stale 0 stale 1x10"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75s
+        exp_samples:
+          - {labels: '{alertname="RaftpiNoLeader"}', value: 1}
+      - {expr: ALERTS, eval_time: 90s}
+
+  - name: acknowledged damage does not return while its board is off
+    interval: 15s
+    input_series:
+      - {series: 'raftpi_scrub_rot_total{job="acknowledged"}', values: "0x4 1x8 stale"}
+      - {series: 'raftpi_scrub_unacknowledged{job="acknowledged"}', values: "0x4 1x3 0x4 stale"}
+      - {series: 'raftpi_scrub_rot_total{job="not yet"}', values: "0x4 1x8 stale"}
+      - {series: 'raftpi_scrub_unacknowledged{job="not yet"}', values: "0x4 1x8 stale"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS)
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RaftpiCardRots", job="not yet"}', value: 1}

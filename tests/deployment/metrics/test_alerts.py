@@ -27,6 +27,10 @@ def test_each_alert_fires_only_if_there_is_a_problem() -> None:
     promtool("test", "rules", ROOT / "tests/deployment/metrics/alerts.yml")
 
 
+def test_an_outage_is_an_alert_however_long_it_lasts() -> None:
+    promtool("test", "rules", ROOT / "tests/deployment/metrics/long_outage.yml")
+
+
 def test_the_rules_use_only_existing_metrics() -> None:
     used = set(re.findall(r"\braftpi_\w+", ALERTS.read_text()))
     assert used
