@@ -11,6 +11,7 @@ import urllib.request
 
 from raftpi.client import Client
 from tests.deployment.metrics.prometheus import HTTP
+from tests.support.waiting import wait_until
 
 NAMES = ("pi1", "pi2", "pi3")
 # The subnet of each switch.
@@ -44,6 +45,11 @@ status = "tcp://10.9.0.{0}:7301"
 
 def run(command):
     subprocess.run(command.split(), check=True)
+
+
+def _forwards(port):
+    words = ["ip", "-details", "link", "show", port]
+    return b"state forwarding" in subprocess.run(words, capture_output=True, check=True).stdout
 
 
 class Boards:
@@ -88,9 +94,17 @@ class Boards:
         process.terminate()
         process.wait()
 
-    def set_mtu(self, name, size_bytes):
-        """Let the switch drop larger packets between this board and the others, without a word."""
-        run(f"ip link set peers-{name} mtu {size_bytes}")
+    def add_tunnel(self, name, mtu_bytes):
+        """Drop larger packets between this board and the others, without a word.
+
+        A smaller MTU of the board's own cable would not do: Linux tells TCP of such a drop.
+        """
+        run("ip link add remote up type bridge")
+        run(f"ip link add near mtu {mtu_bytes} type veth peer name far mtu {mtu_bytes}")
+        run("ip link set near master peers up")
+        run("ip link set far master remote up")
+        wait_until(lambda: all(map(_forwards, ("near", "far"))), "the tunnel is up")
+        run(f"ip link set peers-{name} master remote")
 
     def run_on(self, name, *words):
         """Run a command on a board, and return its exit code and its output."""

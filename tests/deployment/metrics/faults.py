@@ -150,7 +150,7 @@ def power_cut_of_all(trial):
 def no_commits(trial):
     """The leader's large packets get lost. One large value then blocks all later writes."""
     boards, leader = trial.boards, trial.leader
-    boards.set_mtu(leader, 1400)
+    boards.add_tunnel(leader, mtu_bytes=1400)
     trial.is_stalled = True
     assert not boards.write(leader, bytes(2000), timeout_s=3)
     assert not boards.write(leader, timeout_s=3)
