@@ -9,9 +9,12 @@ from raftpi.status import Condition, NodeStatus
 from raftpi.system.durations import shown_duration
 
 COMMIT_WAIT_US = 30_000_000
+# With 1, TCP tries smaller segments only after several retransmissions. With the timing "wired", a
+# connection is given up before that. With 2, each connection begins with small segments.
 MTU_REMEDY = (
     "check the MTU between the boards: large packets may get lost, as in a VPN. "
-    "`sudo sysctl net.ipv4.tcp_mtu_probing=1` on each board makes TCP try smaller ones"
+    "`sudo sysctl net.ipv4.tcp_mtu_probing=1` on each board makes TCP try smaller ones. With the "
+    "timing `wired`, it must be 2"
 )
 
 
