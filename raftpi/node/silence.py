@@ -85,11 +85,6 @@ class SilentMembers:
             found.append(events.cut_off(self.names, now_us - max(silent.values())))
         return found
 
-    def duration_us(self, peer: int, now_us: int) -> int:
-        """Return the time since a member's last message, or since this node could first hear it."""
-        heard_us = self._liveness.last_heard_us(peer)
-        return now_us - (self._awake_since_us if heard_us < 0 else heard_us)
-
     def _begun(self, silent: dict[int, int], now_us: int) -> list[NodeEvent]:
         new = {peer: at_us for peer, at_us in silent.items() if peer not in self._reported}
         self._reported.update({peer: self._silence(peer) for peer in new})

@@ -64,7 +64,6 @@ READERS_PATHS = {
     "/boot/firmware/cmdline.txt",
     "/etc/fstab",
     "/etc/prometheus/raftpi.token",
-    "/etc/sysctl.d/70-mtu.conf",
     "/etc/systemd/system/first.service",
     "/var/lib/raftpi/set-aside-1",
     "/var/lib/raftpi.old",
