@@ -61,7 +61,6 @@ def unreached_leader(statuses: "Iterable[NodeStatus]") -> Problem | None:
                 return Problem(
                     Kind.LEADER_UNREACHED.id(),
                     f"{status.name} hears the leader {peer.name}, which does not answer here",
-                    "check the name server (DNS), the network and the key of this client. If "
-                    "writes fail, run `raftpi status --check` on the leader",
+                    "check the name server (DNS), the network and the key of this client",
                 )
     return None

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from raftpi.health.board_problems import HUNG_SYNC_US
+from raftpi.health.board_problems import HUNG_SYNC_US, LAG_US
 from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind
 from raftpi.status import Condition, NodeStatus
@@ -18,31 +18,52 @@ MTU_REMEDY = (
 )
 
 
-def no_writes(statuses: Sequence[NodeStatus], leader: NodeStatus) -> Problem | None:
-    """Return the outage if disks keep a majority from storing, or if entries wait too long."""
-    is_overdue = leader.commit_wait_us >= COMMIT_WAIT_US
-    voters = {leader.name, *(peer.name for peer in leader.peers if peer.voter)}
+def no_writes(statuses: Sequence[NodeStatus], leader: NodeStatus | None) -> Problem | None:
+    """Return the outage if disks keep a majority from storing, or if entries wait too long.
+
+    The status of the leader is a large packet too. If it is missing, a follower's stands in for it.
+    """
+    witness = leader or _follower_that_waits(statuses)
+    if witness is None:
+        return None
+    is_overdue = witness.commit_wait_us >= COMMIT_WAIT_US
+    voters = {peer.name for peer in witness.peers if peer.voter}
+    if witness is leader or witness.standing == "voter":
+        voters.add(witness.name)
     stuck = {
         one.name
         for one in statuses
         if one.condition == Condition.DISK_FULL.value or one.sync.pending_us > HUNG_SYNC_US
     }
-    absent = set(leader.silent)
+    absent = set(witness.silent)
     if is_overdue:
         # The wait is overdue sooner than a member counts as silent.
-        absent |= _unheard(leader)
+        absent |= {peer.name for peer in witness.peers if peer.silence_us >= COMMIT_WAIT_US // 2}
     if stuck and 2 * len(voters - stuck - absent) <= len(voters):
         remedy = f"check the disk of {' and '.join(sorted(stuck))}"
         return Problem(Kind.NO_WRITES.id(), "no majority can store writes", remedy)
     if not is_overdue:
         return None
+    names = {witness.id: witness.name} | {peer.id: peer.name for peer in witness.peers}
     reason = (
-        f"the leader {leader.name} has committed nothing for "
-        f"{shown_duration(leader.commit_wait_us, decimals=0)}, although writes wait for a majority"
+        f"the leader {names.get(witness.leader, witness.leader)} has committed nothing for "
+        f"{shown_duration(witness.commit_wait_us, decimals=0)}, although writes wait for a majority"
     )
-    return Problem(Kind.NO_WRITES.id(), reason, f"unless a board is catching up, {MTU_REMEDY}")
+    return Problem(Kind.NO_WRITES.id(), reason, _remedy(statuses, voters - absent))
 
 
-def _unheard(leader: NodeStatus) -> set[str]:
-    """Return the members that the leader has not heard for two election timeouts."""
-    return {peer.name for peer in leader.peers if peer.silence_us > 2 * leader.election_max_us}
+def _follower_that_waits(statuses: Sequence[NodeStatus]) -> NodeStatus | None:
+    """Return a node whose leader has reported an overdue wait."""
+    for status in statuses:
+        if status.role != "leader" and status.commit_wait_us >= COMMIT_WAIT_US:
+            return status
+    return None
+
+
+def _remedy(statuses: Sequence[NodeStatus], voters: set[str]) -> str:
+    """Return the remedy for the MTU, after the other causes that these voters may have."""
+    if lagging := sorted(voters & {one.name for one in statuses if one.behind_us > LAG_US}):
+        return f"wait for {' and '.join(lagging)} to catch up. If that does not end, {MTU_REMEDY}"
+    if unasked := sorted(voters - {one.name for one in statuses}):
+        return f"unless the disk of {' or '.join(unasked)} is full or hangs, {MTU_REMEDY}"
+    return MTU_REMEDY

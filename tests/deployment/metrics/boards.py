@@ -58,6 +58,7 @@ class Boards:
     def __init__(self, directory):
         self.daemons = {}
         self.gateways = {}
+        self._tunnel_ports = []
         self._directory = directory
         self._tokens = directory / "tokens.toml"
         self._connect()
@@ -94,17 +95,25 @@ class Boards:
         process.terminate()
         process.wait()
 
-    def add_tunnel(self, name, mtu_bytes):
-        """Drop larger packets between this board and the others, without a word.
+    def add_tunnel(self, name, switch):
+        """Drop packets above 1,400 bytes between this board and the switch, without a word.
 
         A smaller MTU of the board's own cable would not do: Linux tells TCP of such a drop.
         """
-        run("ip link add remote up type bridge")
-        run(f"ip link add near mtu {mtu_bytes} type veth peer name far mtu {mtu_bytes}")
-        run("ip link set near master peers up")
-        run("ip link set far master remote up")
-        wait_until(lambda: all(map(_forwards, ("near", "far"))), "the tunnel is up")
-        run(f"ip link set peers-{name} master remote")
+        near, far, remote = (f"{part}-{switch}" for part in ("near", "far", "remote"))
+        run(f"ip link add {remote} up type bridge")
+        run(f"ip link add {near} mtu 1400 type veth peer name {far} mtu 1400")
+        run(f"ip link set {near} master {switch} up")
+        run(f"ip link set {far} master {remote} up")
+        # The switch has taken the MTU of its new port, and Prometheus would use that.
+        run(f"ip link set {switch} mtu 1500")
+        wait_until(lambda: _forwards(near) and _forwards(far), "the tunnel is up")
+        run(f"ip link set {switch}-{name} master {remote}")
+        self._tunnel_ports += [near, far]
+
+    def correct_mtu(self):
+        for port in self._tunnel_ports:
+            run(f"ip link set {port} mtu 1500")
 
     def run_on(self, name, *words):
         """Run a command on a board, and return its exit code and its output."""

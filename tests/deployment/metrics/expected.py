@@ -10,6 +10,7 @@ from typing import NamedTuple
 from tests.deployment.metrics.boards import NAMES
 from tests.deployment.metrics.grafana import NO_DATA, Shown
 
+JOB = "raftpi"
 # No step of a graph has more commits. The log has a hundred times as many entries.
 COMMITS_PER_STEP = 10
 
@@ -18,31 +19,43 @@ COMMITS_PER_STEP = 10
 class Truth:
     """The state of the cluster, found without Prometheus.
 
+    - `daemons`: the boards whose daemon runs
     - `gateways`: the boards whose gateway answers Prometheus
-    - `statuses`: the statuses of those whose daemon runs too, by name
-    - `can_write`: whether writes are committed
-    - `lasted_s`: for how long, at least, the other boards have been silent for those in `statuses`
+    - `statuses`: the statuses of the boards that are in both, by name
+    - `is_stalled`: whether the leader's entries get lost
+    - `lasted_s`: for how long, at least, this state has lasted
     - `step_s`: the time between two points of a graph
     """
 
+    daemons: set[str]
     gateways: set[str]
     statuses: dict[str, dict]
-    can_write: bool
+    is_stalled: bool
     lasted_s: float
     step_s: float
 
     @property
+    def has_leader(self):
+        return len(self.daemons) >= 2
+
+    @property
+    def can_write(self):
+        return self.has_leader and not self.is_stalled
+
+    @property
     def leader(self):
+        """The leader if Prometheus reaches it, or None."""
         leaders = [name for name, status in self.statuses.items() if status["role"] == "leader"]
         return leaders[0] if leaders else None
 
     @property
-    def missing(self):
-        return set(NAMES) - set(self.statuses)
+    def down(self):
+        return set(NAMES) - self.daemons
 
     @property
-    def is_stalled(self):
-        return self.leader is not None and not self.can_write
+    def missing(self):
+        """The nodes of which Prometheus gets no metrics."""
+        return set(NAMES) - set(self.statuses)
 
 
 class Between(NamedTuple):
@@ -62,18 +75,22 @@ UNKNOWN = Shown("unknown", "orange")
 
 
 def never(_truth):
-    return False
+    return set()
 
 
-# Whether each alert fires.
+def job_if(condition):
+    return {JOB} if condition else set()
+
+
+# The boards for which each alert fires, or the job if it names no board.
 ALERTS = {
-    "RaftpiNoAnswer": lambda truth: not truth.statuses,
-    "RaftpiNoLeader": lambda truth: bool(truth.statuses) and not truth.leader,
-    "RaftpiNoWrites": lambda truth: truth.is_stalled,
-    "RaftpiQuorumAtRisk": lambda truth: bool(truth.leader and truth.missing),
-    "RaftpiMemberSilent": lambda truth: bool(truth.leader and truth.missing),
-    "RaftpiNodeDown": lambda truth: bool(truth.gateways & truth.missing),
-    "RaftpiBoardDown": lambda truth: truth.gateways != set(NAMES),
+    "RaftpiNoAnswer": lambda truth: job_if(not truth.statuses),
+    "RaftpiNoLeader": lambda truth: job_if(truth.statuses and not truth.has_leader),
+    "RaftpiNoWrites": lambda truth: job_if(truth.is_stalled),
+    "RaftpiQuorumAtRisk": lambda truth: job_if(truth.leader and truth.down),
+    "RaftpiMemberSilent": lambda truth: truth.down if truth.leader else set(),
+    "RaftpiNodeDown": lambda truth: truth.gateways & truth.down,
+    "RaftpiBoardDown": lambda truth: set(NAMES) - truth.gateways,
     "RaftpiLeadersChange": never,
     "RaftpiNodeLags": never,
     "RaftpiMemoryFull": never,
@@ -84,7 +101,7 @@ ALERTS = {
     "RaftpiCardRots": never,
     "RaftpiBackupOld": never,
     "RaftpiNeedsPerson": never,
-    "RaftpiProblem": lambda truth: bool(truth.gateways and (truth.missing or truth.is_stalled)),
+    "RaftpiProblem": lambda truth: job_if(truth.gateways and (truth.down or truth.is_stalled)),
 }
 
 
@@ -99,13 +116,13 @@ def each_node(truth, value):
 def leader(truth):
     if truth.leader:
         return {instance(truth.leader): "blue"}
-    return {"none": "red"} if truth.statuses else {"unknown": "orange"}
+    return {"none": "red"} if truth.statuses and not truth.has_leader else {"unknown": "orange"}
 
 
 def voters_alive(truth):
     if not truth.statuses:
         return {NO_DATA: UNKNOWN}
-    return {"alive": Shown(len(truth.statuses), "text"), "of": Shown(3, "text")}
+    return {"alive": Shown(len(truth.daemons), "text"), "of": Shown(3, "text")}
 
 
 def term(truth):
@@ -122,7 +139,7 @@ def nodes_that_speak(truth):
 def silent_boards(truth):
     if not truth.leader:
         return {"unknown": "orange"}
-    return dict.fromkeys(truth.missing, "red") or {"none": "green"}
+    return dict.fromkeys(truth.down, "red") or {"none": "green"}
 
 
 def spare_voters(truth):
@@ -130,7 +147,7 @@ def spare_voters(truth):
         return {NO_DATA: UNKNOWN}
     if not truth.can_write:
         return {"voters": Shown("no writes", "red")}
-    return {"voters": Shown(0, "red") if truth.missing else Shown(1, "green")}
+    return {"voters": Shown(0, "red") if truth.down else Shown(1, "green")}
 
 
 def rot(truth):
@@ -162,7 +179,7 @@ def silences(truth):
     # The last point of a graph may be a step old, and its sample too.
     rising = Between(max(truth.step_s, truth.lasted_s - 3 * truth.step_s))
     return {
-        f"{instance(name)} of {peer}": rising if peer in truth.missing else Between(0, 6)
+        f"{instance(name)} of {peer}": rising if peer in truth.down else Between(0, 6)
         for name in truth.statuses
         for peer in NAMES
         if peer != name

@@ -7,6 +7,8 @@ its own.
 
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
+from itertools import repeat
 from pathlib import Path
 
 import zmq
@@ -29,7 +31,8 @@ class Trial:
         self.boards.start(*NAMES)
         self.leader = None
         self.is_stalled = False
-        self.is_token_valid = True
+        # The boards whose gateways run, but cannot be scraped.
+        self.unreached = set()
         self.expected_alerts = set()
         self._speedup = speedup
         self._step_s = grafana.ASSUMED_SCRAPE_S / speedup
@@ -66,9 +69,8 @@ class Trial:
 
     def _fill_log(self):
         """Write many entries, and have a message refused, so that each graph has data."""
-        with self.boards.client() as client:
-            for number in range(LOG_ENTRY_COUNT):
-                client.put("counter", str(number))
+        with self.boards.client() as client, ThreadPoolExecutor(50) as pool:
+            list(pool.map(client.put, map(str, range(LOG_ENTRY_COUNT)), repeat("on")))
             with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
                 socket.connect(CLIENT_ENDPOINTS[0])
                 socket.send(b"no request")
@@ -78,36 +80,39 @@ class Trial:
 
     def _differences(self, lasted_s):
         boards = self.boards
-        statuses = {name: boards.status(name) for name in boards.daemons}
+        statuses = {name: boards.status(name) for name in boards.daemons.keys() - self.unreached}
         if None in statuses.values():
             return [f"a node does not answer: {statuses}"]
-        can_write = len(statuses) >= 2 and not self.is_stalled
-        if can_write and not boards.write(min(statuses)):
-            return ["a write has failed"]
         truth = expected.Truth(
-            gateways=set(boards.gateways) if self.is_token_valid else set(),
-            statuses=statuses if self.is_token_valid else {},
-            can_write=can_write,
+            daemons=set(boards.daemons),
+            gateways=boards.gateways.keys() - self.unreached,
+            statuses=statuses,
+            is_stalled=self.is_stalled,
             lasted_s=lasted_s,
             step_s=self._step_s,
         )
-        if truth.statuses and bool(truth.leader) != (len(statuses) >= 2):
-            return [f"{len(statuses)} daemons run, and the leader is {truth.leader}"]
+        if truth.can_write and not boards.write(min(boards.daemons)):
+            return ["a write has failed"]
+        if any(bool(status["leader"]) != truth.has_leader for status in statuses.values()):
+            return [f"{len(boards.daemons)} daemons run, and the leader is {truth.leader}"]
         self.leader = truth.leader or self.leader
         return [*self._wrong_alerts(truth), *self._wrong_panels(truth)]
 
     def _wrong_alerts(self, truth):
-        for name, state in self.prometheus.alerts().items():
-            # Its seven minutes are left to promtool.
-            is_raised = state != "inactive" if name == "RaftpiProblem" else state == "firing"
-            is_expected = expected.ALERTS[name](truth)
-            if is_expected:
+        for name, alerts in self.prometheus.alerts().items():
+            # The seven minutes of RaftpiProblem are left to promtool.
+            raised = [one for one in alerts if one["state"] == "firing" or name == "RaftpiProblem"]
+            found = {_subject(one["labels"]) for one in raised}
+            wanted = expected.ALERTS[name](truth)
+            if wanted:
                 self.expected_alerts.add(name)
-            if is_raised != is_expected:
-                yield f"{name} is {state}"
+            if wanted != found:
+                yield f"{name} fires for {found}, not for {wanted}"
 
     def _wrong_panels(self, truth):
         screen = grafana.Screen(self.prometheus, time.time(), self._speedup)
+        if screen.jobs != [expected.JOB]:
+            yield f"the dashboard offers the clusters {screen.jobs}"
         for title, panel in grafana.PANELS.items():
             found = screen.present(panel)
             if title == "Requests over HTTP":
@@ -116,6 +121,11 @@ class Trial:
             wanted = expected.PANELS[title](truth)
             if wanted != found:
                 yield f"{title} shows {found}, not {wanted}"
+
+
+def _subject(labels):
+    """Return the board that an alert names, or else its job."""
+    return labels.get("peer") or labels.get("instance", labels["job"]).removesuffix(".local:8000")
 
 
 def one_board_off(trial):
@@ -150,20 +160,29 @@ def power_cut_of_all(trial):
 def no_commits(trial):
     """The leader's large packets get lost. One large value then blocks all later writes."""
     boards, leader = trial.boards, trial.leader
-    boards.add_tunnel(leader, mtu_bytes=1400)
+    boards.add_tunnel(leader, "peers")
     trial.is_stalled = True
     assert not boards.write(leader, bytes(2000), timeout_s=3)
     assert not boards.write(leader, timeout_s=3)
     wait_until(lambda: "tcp_mtu_probing" in boards.journal(leader), "the journal says it", 60)
-    check = [*RAFTPI, "status", "--check", "--config", boards.config(leader)]
-    exit_code, text = boards.run_on(leader, *check)
-    assert exit_code == 4, text
-    assert f"the leader {leader} has committed nothing" in text
+    # A follower does not get the leader's status, which is a large packet.
+    for name in (leader, trial.followers()[0]):
+        check = [*RAFTPI, "status", "--check", "--config", boards.config(name)]
+        exit_code, text = boards.run_on(name, *check)
+        assert exit_code == 4, text
+        assert f"the leader {leader} has committed nothing" in text
+
+
+def no_commits_and_no_scrapes(trial):
+    """The same, but the leader's metrics get lost on their way to Prometheus too."""
+    no_commits(trial)
+    trial.boards.add_tunnel(trial.leader, "monitor")
+    trial.unreached = {trial.leader}
 
 
 def token_revoked(trial):
     trial.prometheus.token_path.write_text("revoked")
-    trial.is_token_valid = False
+    trial.unreached = set(NAMES)
 
 
 FAULTS = {
@@ -176,6 +195,7 @@ FAULTS = {
         all_daemons_stopped,
         power_cut_of_all,
         no_commits,
+        no_commits_and_no_scrapes,
         token_revoked,
     )
 }
@@ -185,11 +205,13 @@ def end_faults(trial):
     boards = trial.boards
     boards.start(*NAMES)
     trial.prometheus.token_path.write_text(boards.reading_token)
-    trial.is_token_valid = True
+    trial.unreached = set()
     if trial.is_stalled:
-        # The MTU stays wrong: the remedy that the health check names must be enough.
+        # The setting that the health check names must be enough.
         for name in NAMES:
             assert boards.run_on(name, "sysctl", "net.ipv4.tcp_mtu_probing=1")[0] == 0
+        wait_until(lambda: boards.write(trial.leader), "writes are committed again", 60)
+        boards.correct_mtu()
         trial.is_stalled = False
 
 

@@ -53,6 +53,7 @@ class Screen:
         self._now_s = now_s
         self._step_s = ASSUMED_SCRAPE_S / speedup
         self._end_s = now_s // self._step_s * self._step_s
+        self.jobs = self._jobs()
 
     def present(self, panel):
         """Return by their legends the values of a tile, or those at the right edge of a graph."""
@@ -76,6 +77,16 @@ class Screen:
                     found[name] = points
         return found
 
+    def _jobs(self):
+        """Return the choices of the variable `job`. Panels show the first."""
+        (variable,) = (one for one in DASHBOARD["templating"]["list"] if one["name"] == "job")
+        query = re.fullmatch(r"query_result\((.*)\)", variable["query"])[1]
+        jobs = []
+        for series in self._prometheus.ask("query", query=query, time=self._now_s)["result"]:
+            labels = ", ".join(f'{name}="{value}"' for name, value in series["metric"].items())
+            jobs += re.findall(variable["regex"].strip("/"), f"{{{labels}}} 1 {self._now_s:.0f}000")
+        return jobs
+
     def _tile(self, panel):
         """Return the last value of each series, however old that is."""
         values = {name: points[-1][1] for name, points in self.series(panel).items()}
@@ -85,7 +96,7 @@ class Screen:
         return tile
 
     def _ask(self, target):
-        query = target["expr"].replace("$job", "raftpi")
+        query = target["expr"].replace("$job", self.jobs[0] if self.jobs else "")
         query = query.replace("$__rate_interval", f"{round(4000 * self._step_s)}ms")
         if target.get("instant") and not target.get("range"):
             return self._prometheus.ask("query", query=query, time=self._now_s)["result"]

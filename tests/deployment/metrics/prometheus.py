@@ -53,10 +53,10 @@ class Prometheus:
             return json.load(answer)["data"]
 
     def alerts(self):
-        """Return the state of each alert: "inactive", "pending" or "firing"."""
+        """Return for each rule its pending and firing alerts, with `state` and `labels`."""
         rules = [rule for group in self.ask("rules")["groups"] for rule in group["rules"]]
         assert not [rule["lastError"] for rule in rules if rule["health"] == "err"]
-        return {rule["name"]: rule["state"] for rule in rules}
+        return {rule["name"]: rule["alerts"] for rule in rules}
 
     def ever_fired(self):
         """Return the names of the alerts that have fired since the start."""

@@ -1,11 +1,16 @@
 """Real event loops on virtual time: when waiting entries are the outage `no_writes`."""
 
+from collections import Counter
+
+import msgpack
 import pytest
 
 from bench.turns.cluster import Board, Cluster
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.health.cluster_health import assess
 from raftpi.transport.client_protocol import CallerRole, CommandRequest, pack_request
+from raftpi.transport.commit_notice import CommitNotice, pack_commit_notice
+from raftpi.transport.peer_protocol import PeerFrame
 from tests.unit.node.cluster import put
 
 S = 1_000_000
@@ -79,8 +84,11 @@ def test_an_entry_that_waits_30_s_is_an_outage_until_the_next_commit(links):
     assert (links.problem_ids(), links.journal) == ([], [])
     links.put()
     links.run(5)
-    assert links.waits_s() == [0, 0, pytest.approx(32.5, abs=1.5)]
+    assert links.waits_s() == [pytest.approx(32, abs=2)] * 3
     assert links.problem_ids() == ["no_writes"]
+    followers = [status for status in links.statuses() if status.role != "leader"]
+    assert assess(followers).problems[0].id == "no_writes"
+    assert not any("garbage from peers" in status.counters for status in followers)
     links.run(30)
     ((severity, text),) = links.journal
     assert severity == "error"
@@ -89,8 +97,9 @@ def test_an_entry_that_waits_30_s_is_an_outage_until_the_next_commit(links):
 
     links.are_entries_lost = False
     links.cluster.settle()
-    assert (links.waits_s(), links.problem_ids()) == ([0, 0, 0], [])
-    links.run(3)
+    assert links.problem_ids() == []
+    links.run(6)
+    assert links.waits_s() == [0, 0, 0]
     assert links.journal[1:] == [("info", "writes are committed again")]
 
 
@@ -119,10 +128,49 @@ def test_a_new_leader_counts_from_its_election(links):
     links.run(35)
     links.cluster.stop(links.leader.id)
     links.cluster.run_until(lambda: any(one.role == "leader" for one in links.statuses()))
+    assert max(links.waits_s()) < 2
     links.run(25)
     assert "no_writes" not in links.problem_ids()
     links.run(8)
     assert "no_writes" in links.problem_ids()
+
+
+def test_a_follower_believes_only_the_notice_of_its_leader(links):
+    other, follower = (one for one in links.cluster.boards.values() if one is not links.leader)
+    now_us = links.cluster.now_us
+    status = follower.loop.status(now_us)
+    true = CommitNotice(status.cluster_id, status.leader, status.term, 40 * S)
+
+    def status_after(data, sender=status.leader):
+        follower.loop.frames.append(PeerFrame(node_id=sender, data=data))
+        follower.turn()
+        return follower.loop.status(now_us)
+
+    for notice, sender in (
+        (true._replace(term=true.term - 1), true.node_id),
+        (true._replace(cluster_id=7), true.node_id),
+        (true._replace(node_id=other.id), other.id),
+        (true, other.id),
+    ):
+        assert status_after(pack_commit_notice(notice), sender).commit_wait_us == 0
+    malformed = [
+        pack_commit_notice(true)[:-1],
+        pack_commit_notice(true._replace(wait_us=-1)),
+        pack_commit_notice(true._replace(wait_us="long")),
+        msgpack.packb(bytes([1, 0, 18, 1, 1, 1])),
+        msgpack.packb([1, true.cluster_id, 19, *true[1:]]),
+        msgpack.packb(None),
+    ]
+    for data in malformed:
+        assert status_after(data).commit_wait_us == 0
+    after = status_after(pack_commit_notice(true))
+    assert after.commit_wait_us == 40 * S
+    counted = Counter(after.counters) - Counter(status.counters)
+    assert counted == {"garbage from peers": 6, "frames in another board's name": 1}
+
+
+def test_the_bytes_of_a_notice_stay_the_same():
+    assert pack_commit_notice(CommitNotice(9, 2, 4, 30 * S)).hex() == "960109120204ce01c9c380"
 
 
 def test_the_silence_of_a_member_rises_after_its_connection_is_lost(links):
