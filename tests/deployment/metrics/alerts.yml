@@ -190,16 +190,12 @@ tests:
           - {labels: 'ALERTS{alertname="RaftpiNoWrites", alertstate="firing", job="raftpi", severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 90s}
 
-  - name: daemons that crash again and again have no leader
+  - name: one scrape without a leader is no alert, also if it is the last
     interval: 15s
     input_series:
-      - {series: 'raftpi_has_leader{job="raftpi", instance="pi1"}', values: "0 stale 0 stale 0 stale 1x10"}
+      - {series: 'raftpi_has_leader{job="raftpi", instance="pi1"}', values: "_x8 0 stale"}
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 75s
-        exp_samples:
-          - {labels: '{alertname="RaftpiNoLeader"}', value: 1}
-      - {expr: ALERTS, eval_time: 90s}
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[5m])', eval_time: 5m}
 
   - name: acknowledged damage does not return while its board is off
     interval: 15s
@@ -208,8 +204,11 @@ tests:
       - {series: 'raftpi_scrub_unacknowledged{job="acknowledged"}', values: "0x4 1x3 0x4 stale"}
       - {series: 'raftpi_scrub_rot_total{job="not yet"}', values: "0x4 1x8 stale"}
       - {series: 'raftpi_scrub_unacknowledged{job="not yet"}', values: "0x4 1x8 stale"}
+      - {series: 'raftpi_scrub_rot_total{job="downgraded"}', values: "0x8 1x40"}
+      - {series: 'raftpi_scrub_unacknowledged{job="downgraded"}', values: "0x4 stale"}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS)
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="RaftpiCardRots", job="not yet"}', value: 1}
+          - {labels: '{alertname="RaftpiCardRots", job="downgraded"}', value: 1}
