@@ -14,7 +14,7 @@ COMMIT_WAIT_US = 30_000_000
 MTU_REMEDY = (
     "check the MTU between the boards: large packets may get lost, as in a VPN. "
     "`sudo sysctl net.ipv4.tcp_mtu_probing=1` on each board makes TCP try smaller ones. With the "
-    "timing `wired`, it must be 2"
+    "timing `wired`, it must be 2. A large value on a very slow link can also take this long"
 )
 
 
