@@ -128,7 +128,7 @@ class Boards:
         return (self._directory / name / "node.log").read_text()
 
     def client(self):
-        return Client(CLIENT_ENDPOINTS, timeout_s=60)
+        return Client(CLIENT_ENDPOINTS, timeout_s=180)
 
     def status(self, name):
         """Return what a node says about itself, or None."""

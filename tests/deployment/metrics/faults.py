@@ -69,7 +69,9 @@ class Trial:
 
     def _fill_log(self):
         """Write many entries, and have a message refused, so that each graph has data."""
-        with self.boards.client() as client, ThreadPoolExecutor(50) as pool:
+        with self.boards.client() as client, ThreadPoolExecutor(10) as pool:
+            # One call waits for the cluster. Many would take the processors from its start.
+            client.put("started", "yes")
             list(pool.map(client.put, map(str, range(LOG_ENTRY_COUNT)), repeat("on")))
             with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
                 socket.connect(CLIENT_ENDPOINTS[0])
