@@ -11,7 +11,7 @@ from raftpi.health.no_writes import COMMIT_WAIT_US, MTU_REMEDY
 from raftpi.node import Node, NodeEvent
 from raftpi.raft.ready import Role
 from raftpi.system.durations import shown_duration
-from raftpi.transport.commit_notice import CommitNotice
+from raftpi.transport.peer_protocol import CommitNotice
 
 # A notice is sent with each check, and counts for this long.
 NOTICE_VALID_US = 5_000_000
@@ -54,14 +54,12 @@ class CommitWait:
         wait_us = self._own_wait_us(now_us)
         if wait_us < COMMIT_WAIT_US:
             return None
-        state = self._state
-        return CommitNotice(
-            state.cluster.cluster_id, self._node.node_id, state.current_term, wait_us
-        )
+        term = self._state.current_term
+        return CommitNotice(node_id=self._node.node_id, term=term, wait_us=wait_us)
 
-    def received(self, notice: CommitNotice, now_us: int) -> None:
+    def received(self, cluster_id: int, notice: CommitNotice, now_us: int) -> None:
         """Record a notice. One that is not from this node's leader is ignored."""
-        if self._is_from_leader(notice):
+        if cluster_id == self._state.cluster.cluster_id and self._is_from_leader(notice):
             self._notice = notice
             self._notice_us = now_us
 
@@ -83,8 +81,7 @@ class CommitWait:
 
     def _is_from_leader(self, notice: CommitNotice) -> bool:
         return (
-            notice.cluster_id == self._state.cluster.cluster_id
-            and notice.term == self._state.current_term
+            notice.term == self._state.current_term
             and notice.node_id == self._node.leader_node_id()
         )
 

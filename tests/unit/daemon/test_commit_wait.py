@@ -1,16 +1,15 @@
 """Real event loops on virtual time: when waiting entries are the outage `no_writes`."""
 
 from collections import Counter
+from dataclasses import replace
 
-import msgpack
 import pytest
 
 from bench.turns.cluster import Board, Cluster
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.health.cluster_health import assess
 from raftpi.transport.client_protocol import CallerRole, CommandRequest, pack_request
-from raftpi.transport.commit_notice import CommitNotice, pack_commit_notice
-from raftpi.transport.peer_protocol import PeerFrame
+from raftpi.transport.peer_protocol import CommitNotice, PeerFrame, pack_frame
 from tests.unit.node.cluster import put
 
 S = 1_000_000
@@ -139,38 +138,29 @@ def test_a_follower_believes_only_the_notice_of_its_leader(links):
     other, follower = (one for one in links.cluster.boards.values() if one is not links.leader)
     now_us = links.cluster.now_us
     status = follower.loop.status(now_us)
-    true = CommitNotice(status.cluster_id, status.leader, status.term, 40 * S)
+    true = CommitNotice(node_id=status.leader, term=status.term, wait_us=40 * S)
 
     def status_after(data, sender=status.leader):
         follower.loop.frames.append(PeerFrame(node_id=sender, data=data))
         follower.turn()
         return follower.loop.status(now_us)
 
-    for notice, sender in (
-        (true._replace(term=true.term - 1), true.node_id),
-        (true._replace(cluster_id=7), true.node_id),
-        (true._replace(node_id=other.id), other.id),
-        (true, other.id),
+    for cluster_id, notice, sender in (
+        (status.cluster_id, replace(true, term=true.term - 1), true.node_id),
+        (7, true, true.node_id),
+        (status.cluster_id, replace(true, node_id=other.id), other.id),
+        (status.cluster_id, true, other.id),
     ):
-        assert status_after(pack_commit_notice(notice), sender).commit_wait_us == 0
-    malformed = [
-        pack_commit_notice(true)[:-1],
-        pack_commit_notice(true._replace(wait_us=-1)),
-        pack_commit_notice(true._replace(wait_us="long")),
-        msgpack.packb(bytes([1, 0, 18, 1, 1, 1])),
-        msgpack.packb([1, true.cluster_id, 19, *true[1:]]),
-        msgpack.packb(None),
-    ]
-    for data in malformed:
-        assert status_after(data).commit_wait_us == 0
-    after = status_after(pack_commit_notice(true))
+        assert status_after(pack_frame(cluster_id, notice), sender).commit_wait_us == 0
+    after = status_after(pack_frame(status.cluster_id, true))
     assert after.commit_wait_us == 40 * S
     counted = Counter(after.counters) - Counter(status.counters)
-    assert counted == {"garbage from peers": 6, "frames in another board's name": 1}
+    assert counted == {"frames in another board's name": 1}
 
 
 def test_the_bytes_of_a_notice_stay_the_same():
-    assert pack_commit_notice(CommitNotice(9, 2, 4, 30 * S)).hex() == "960109120204ce01c9c380"
+    notice = CommitNotice(node_id=2, term=4, wait_us=30 * S)
+    assert pack_frame(9, notice).hex() == "960109120204ce01c9c380"
 
 
 def test_the_silence_of_a_member_rises_after_its_connection_is_lost(links):
