@@ -11,7 +11,7 @@ from raftpi.coordination import (
     unpack_extended_result,
 )
 from raftpi.kv.state_machine import TTL_ELECTION_COUNT, KeyValueMachine
-from raftpi.kv.validation import MachineSettings
+from raftpi.kv.validation import TTL_LIMIT_MS, MachineSettings
 from raftpi.raft.configuration import PROFILES
 
 SHORTEST_S = {
@@ -20,7 +20,8 @@ SHORTEST_S = {
 }
 TABLE = {
     "transaction": f"{TRANSACTION_COUNT:,} conditions and operations; as large as one value",
-    "time to live": "; ".join(f"{ttl_s:g} s with `{name}`" for name, ttl_s in SHORTEST_S.items()),
+    "time to live": "; ".join(f"{ttl_s:g} s with `{name}`" for name, ttl_s in SHORTEST_S.items())
+    + f"; At most {TTL_LIMIT_MS // 86_400_000} days",
 }
 
 

@@ -79,6 +79,8 @@ OTHER_OPTIONS = {
     "--ask-become-pass",
     "--diff",
     "--enable-threads",
+    "--etcd",
+    "--slow-cores",
     "--limit",
     "--format",
     "--force-conflicts",

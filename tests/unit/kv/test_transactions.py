@@ -115,7 +115,7 @@ def test_too_many_keys_below_a_prefix_change_nothing() -> None:
             "the key is empty",
         ),
         (Transaction(lease=2, ttl_ms=1), "use a lease or grant one, but not both"),
-        (Transaction(ttl_ms=2**40), "at most 31536000000 are allowed"),
+        (Transaction(ttl_ms=2**40), "at most 365 days"),
     ],
 )
 def test_an_invalid_transaction_is_refused_before_and_after_the_log(
