@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from installer import paths
+from installer import earlier_clusters, paths
 from raftpi.client.find_cluster import DEFAULT_KEY
 from raftpi.system.durable_file import replace_file
 from raftpi.transport.keys import make_key_pair, read_key, write_key
@@ -62,7 +62,10 @@ def use_cluster(trusted: bytes, rights: bytes = b"") -> bool:
     """
     if not key_path().exists() or public_key().encode() not in trusted + rights:
         return False
+    notice = earlier_clusters.keep(key_path(), trusted)
     save(key_path().with_name("trusted.toml"), trusted)
+    if notice:
+        print(notice, flush=True)
     return True
 
 
