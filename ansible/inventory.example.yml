@@ -10,9 +10,9 @@ raftpi:
       ansible_host: 192.168.1.11
       # The number of the board in the cluster. All numbers must be different. Never change them.
       raftpi_id: 1
-      # The fixed address, with its prefix length. Omit this line if the router assigns a fixed
-      # address to the board.
-      raftpi_static_address: 192.168.1.11/24
+      # A fixed address in the subnet of your router, with its prefix length. You need none if the
+      # router assigns a fixed address to the board, or if ansible_host is a name like pi4.local.
+      # raftpi_static_address: 192.168.1.11/24
       # The healthy board with the highest priority becomes the leader, also after a failure. Omit
       # this line if all boards are equally fast.
       raftpi_priority: 10
@@ -23,11 +23,11 @@ raftpi:
     zero1:
       ansible_host: 192.168.1.12
       raftpi_id: 2
-      raftpi_static_address: 192.168.1.12/24
+      # raftpi_static_address: 192.168.1.12/24
     zero2:
       ansible_host: 192.168.1.13
       raftpi_id: 3
-      raftpi_static_address: 192.168.1.13/24
+      # raftpi_static_address: 192.168.1.13/24
       # The status LED of this board has a common anode (the long leg goes to 3.3 V) and other pins.
       raftpi_lamp_settings:
         red: 5
@@ -46,9 +46,10 @@ raftpi:
     # later, edit it and run `make boards`.
     raftpi_timing: wifi
 
-    # The router, for boards with a fixed address.
-    raftpi_gateway: 192.168.1.1
-    raftpi_dns: [192.168.1.1]
+    # The router and the name server, for boards with a fixed address. Without these lines, a board
+    # keeps those that it has.
+    # raftpi_gateway: 192.168.1.1
+    # raftpi_dns: [192.168.1.1]
 
     # The status LED: GPIO numbers (not pin numbers: GPIO 17, 27 and 22 are the pins 11, 13 and 15)
     # and its common leg, cathode or anode. This is for all boards without their own settings above.

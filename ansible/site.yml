@@ -39,7 +39,7 @@
         tasks_from: rolling_update
       when: raftpi_changes | default([]) != []
 
-- name: Drop what is no longer needed, and print the result
+- name: Finish, and print the result
   hosts: raftpi
   gather_facts: false
   environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from installer import (
     access,
+    cards,
     checks,
     entries,
     inventory,
@@ -53,7 +54,10 @@ def _apply(session: Session) -> bool:
     boards = login.wait_until_ready(session.ansible, boards, IF_LOST, allows_silent=not new)
     silent = [one for one in boards if one.is_silent]
     reached = [one for one in boards if not one.is_silent]
-    described = session.describe_and_check(reached, offers_access=had_inventory)
+    described = session.describe_and_check(reached, boards, offers_access=had_inventory)
+    if session.contradictions:
+        _take_access_away(session, [one for one in described if one.board.name not in new], boards)
+        return False
     states, lines = _with_new_hosts(described, new)
     session.ansible.inventories = [paths.INVENTORY]
     plan.check_majority(states)
@@ -79,14 +83,33 @@ def _apply_partly(session: Session, states: list[State], silent: Sequence[Board]
     if not hosts or members.possible_ids(states).isdisjoint(one.id for one in silent):
         raise login.refusal(problems)
     print(f"No answer from {', '.join(one.name for one in silent)}.")
+    _play_partial(session, states, hosts, silent)
+    print("", *problems, "When all boards answer, run `make boards` again.", sep="\n")
+
+
+def _take_access_away(session: Session, states: list[State], listed: Sequence[Board]) -> None:
+    """Do the same while SD cards contradict the inventory. `states` are those of the others."""
+    hosts = [one.board.name for one in states if one.id in members.certain_ids(states)]
+    if not hosts:
+        raise cards.refusal(session.contradictions)
+    off = [one for one in listed if one.id and one not in [state.board for state in states]]
+    print(cards.text(session.contradictions))
+    print(f"So these boards count as off: {', '.join(one.name for one in off)}.")
+    session.ansible.inventories = [paths.INVENTORY]
+    _play_partial(session, states, hosts, off)
+    print(f"\n{cards.text(session.contradictions)}\nThen run `make boards` again.")
+
+
+def _play_partial(
+    session: Session, states: list[State], hosts: Sequence[str], off: Sequence[Board]
+) -> None:
     steps = yaml_text.indented(plan.partial_steps(states), 4)
     print("\n".join([f"Plan, only for {', '.join(hosts)}:", *steps]))
     _, removed = access.changes(states)
     if removed and session.request.can_agree:
         session.request.confirm("Go on?")
     states = _play(session, states, ["partial"], ["--limit", ",".join(hosts)])
-    _report(session, states, plan.left_after_partial(states, silent))
-    print("", *problems, "When all boards answer, run `make boards` again.", sep="\n")
+    _report(session, states, plan.left_after_partial(states, off))
 
 
 def _play(
@@ -122,6 +145,8 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     ]
     steps = steps or ["Check all files and services, and change only what differs."]
     print("\n".join(["Plan:", *yaml_text.indented(steps, 4)]))
+    for warning in plan.memory_warnings(states) if votes else []:
+        print(warning)
     _, removed = access.changes(states)
     if new_lines or votes or dropped or (removed and request.can_agree):
         request.confirm("Go on?")

@@ -1,8 +1,8 @@
 """What probe.yml has found out about a board."""
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 APT_LOCK = re.compile(r"^/var/(lib|cache)/(apt|dpkg)/", re.MULTILINE)
@@ -27,11 +27,17 @@ class Board:
     sudo_error: str = ""
     needs_sudo_password: bool = False
     is_busy: bool = False
+    is_of_cluster: bool = False  # it is listed with boards that have raftpi
 
     @property
     def id(self) -> int:
         """Its raftpi_id, or 0 if the inventory has none for it."""
         return int(self.aliases[0]) if self.aliases and self.aliases[0].isdecimal() else 0
+
+    @property
+    def member_name(self) -> str:
+        """Its name in the cluster."""
+        return "".join(self.aliases[1:]) or self.name
 
     @property
     def target(self) -> str:
@@ -49,6 +55,10 @@ class Board:
     @property
     def is_silent(self) -> bool:
         return bool(self.login_error) and not self.refuses_key and not self.has_new_host_key
+
+    @property
+    def is_name_unknown(self) -> bool:
+        return "Could not resolve hostname" in self.login_error
 
     @property
     def is_usable(self) -> bool:
@@ -85,6 +95,14 @@ def from_result(result: Mapping[str, Any], *, has_password: bool = False) -> Boa
         needs_sudo_password="sudo" in facts and bool(_error(sudo)) and not has_password,
         is_busy="first_boot" in facts or bool(APT_LOCK.search(sudo.get("stdout", ""))),
     )
+
+
+def with_cluster(boards: Sequence[Board]) -> list[Board]:
+    """Return the boards with `is_of_cluster`. One without an id beside others with one is new."""
+    if not any(one.is_installed for one in boards):
+        return list(boards)
+    has_ids = any(one.id for one in boards)
+    return [replace(one, is_of_cluster=bool(one.id) or not has_ids) for one in boards]
 
 
 def _error(task: Mapping[str, Any]) -> str:

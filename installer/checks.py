@@ -1,5 +1,6 @@
 """Find all problems that would stop the installation, each with its remedy."""
 
+import os
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,6 +14,20 @@ OLDEST_PYTHON = (3, 11)
 # also refuses one that has expired, which takes days.
 CLOCK_BEHIND_LIMIT_S = 600
 CLOCK_AHEAD_LIMIT_S = 86_400
+
+TRY_AGAIN = "Try again first, because a Zero in power save can miss the query for its name. "
+FOR_MEMBER = "Check its power and its network, and its ansible_host in the inventory."
+FOR_NEW_BOARD = (
+    "Check its name, power and network, and that SSH is on. The first boot takes some minutes. If "
+    "the name is not found, use the IP address that your router shows. On macOS, allow your "
+    "terminal under Privacy & Security > Local Network. Write its SD card with Raspberry Pi Imager "
+    "2.0 or newer: older versions set no user, SSH or Wi-Fi. A Zero 2 W needs Wi-Fi on 2.4 GHz, "
+    "and may not join a router in mixed WPA2/WPA3 mode: set the router to WPA2 only."
+)
+WITHOUT_SUDO = (
+    "Run this without sudo, which makes ssh use the user and the keys of root. The command asks "
+    "for the password of the boards when it needs it."
+)
 
 # What is wrong, and the remedy.
 Problem = tuple[str, str]
@@ -52,7 +67,7 @@ def _login_problem(board: Board) -> Problem:
         name = shlex.quote(stored[1] if stored else board.host)
         return (
             "its host key has changed, so it may be another machine.",
-            f"Only if you have written its SD card again, run: ssh-keygen -R {name}",
+            f"Only if you have written or changed its SD card, run: ssh-keygen -R {name}",
         )
     reason = board.login_error.splitlines()[-1].rpartition("via ssh: ")[2].rstrip(".")
     if board.is_silent and "Connection refused" in reason:
@@ -64,15 +79,11 @@ def _login_problem(board: Board) -> Problem:
             "instead: sudo systemctl enable --now ssh",
         )
     if board.is_silent:
-        return (
-            f"it is not reachable ({reason}).",
-            "Check its name, power and network, and that SSH is on. The first boot takes some "
-            "minutes. If the name is not found, use the IP address that your router shows. On "
-            "macOS, allow your terminal under Privacy & Security > Local Network. Write its SD "
-            "card with Raspberry Pi Imager 2.0 or newer: older versions set no user, SSH or "
-            "Wi-Fi. A Zero 2 W needs Wi-Fi on 2.4 GHz, and may not join a router in mixed "
-            "WPA2/WPA3 mode: set the router to WPA2 only.",
-        )
+        first = TRY_AGAIN if board.is_name_unknown and board.host.endswith(".local") else ""
+        remedy = FOR_MEMBER if board.is_of_cluster else FOR_NEW_BOARD
+        return f"it is not reachable ({reason}).", first + remedy
+    if os.geteuid() == 0 and os.environ.get("SUDO_USER", "root") != "root":
+        return f"the login was refused ({reason}).", WITHOUT_SUDO
     if keys := locked_keys(board):
         return (
             "the login was refused, and your SSH key needs its passphrase.",
@@ -124,11 +135,16 @@ def _name_problems(board: Board, reached: Sequence[Board]) -> Iterator[Problem]:
         )
     unresolved = board.facts["unresolved"].split()
     if names := [one.address for one in reached if one.address in unresolved]:
-        yield (
-            f"it cannot resolve {', '.join(names)}, so the boards would not find each other.",
-            "Use fixed IP addresses. For names with .local, you can also run there: "
-            "sudo apt install avahi-daemon libnss-mdns",
-        )
+        if not any(name.endswith(".local") for name in names):
+            remedy = "Use fixed IP addresses, or names with .local."
+        elif "mdns" in board.facts:
+            remedy = f"{TRY_AGAIN}If it fails again, use fixed IP addresses."
+        else:
+            remedy = (
+                "Use fixed IP addresses, or run there: sudo apt install avahi-daemon libnss-mdns"
+            )
+        wrong = f"it cannot resolve {', '.join(names)}, so the boards would not find each other."
+        yield wrong, remedy
 
 
 def _date(time_s: float) -> str:

@@ -1,8 +1,11 @@
 """The inventory for the boards that the owner has named."""
 
 import itertools
+import os
 import re
+import sys
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
@@ -12,6 +15,7 @@ from installer.board import Board
 from installer.state import Table
 from raftpi.errors import UsageError
 from raftpi.system.durable_file import replace_file
+from raftpi.system.paths import quoted
 
 USAGE = "Name the boards like this: make boards BOARDS='pi4.local zero1.local anna@zero2.local'"
 TARGET = re.compile(r"(?:(\w[\w.-]*)@)?(\w[\w.-]*)", re.ASCII)
@@ -19,6 +23,12 @@ NAME = re.compile(r"[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 RESERVED_NAMES = {"all", "ungrouped", "localhost", "raftpi"}
 # From slow to fast, as in /proc/device-tree/model. "Pi 4" also finds the Pi 400.
 MODELS = ("Pi 2", "Zero 2", "(Pi|Module) 3", "(Pi|Module) 4", "(Pi|Module) 5")
+
+INI_SECTION = re.compile(rb"(?m)^(\xef\xbb\xbf)?\[[\w:]+\]\s*$")
+IN_INI_FORM = """\
+{} is in INI form, but `make boards` needs YAML. This converts it:
+    mv ansible/inventory.yml ansible/inventory.ini
+    {} -i ansible/inventory.ini --list --export --yaml --output ansible/inventory.yml"""
 
 HEAD = """\
 ---
@@ -65,6 +75,8 @@ def check_syntax() -> None:
     except (OSError, yaml.reader.ReaderError):
         return  # there may be none yet; Ansible reports all else
     except yaml.MarkedYAMLError as error:
+        if INI_SECTION.search(content):
+            raise UsageError(IN_INI_FORM.format(paths.INVENTORY, _converter())) from None
         if advice := yaml_text.unquoted_calendar(paths.INVENTORY):
             raise UsageError(advice) from None
         raise UsageError(
@@ -153,6 +165,10 @@ def free_name(board: Board, number: int, taken: set[str]) -> str:
     names = itertools.chain(own, (f"pi{one}" for one in itertools.count(number)))
     used = RESERVED_NAMES | {name.lower() for name in taken}
     return next(name for name in names if NAME.fullmatch(name) and name.lower() not in used)
+
+
+def _converter() -> str:
+    return quoted(os.path.relpath(Path(sys.executable).with_name("ansible-inventory")))
 
 
 def _lines(variables: Table) -> list[str]:

@@ -18,6 +18,9 @@ LAST_LINE = "No board was changed. When this is solved, run the same command aga
 def log_in(ansible: Ansible, stack: ExitStack) -> list[Board]:
     """Return the boards. In a terminal, ask for what they need, and keep it until `stack` ends."""
     boards = ansible.probe()
+    # A Zero in power save misses some queries of mDNS.
+    if any(board.is_name_unknown for board in boards):
+        boards = ansible.probe()
     if not sys.stdin.isatty():
         return boards
     keys = {key for board in boards if board.refuses_key for key in ssh_keys.locked_keys(board)}

@@ -1,6 +1,7 @@
 """Ask for the second run, which removes the address that a board had before its static one."""
 
 from collections.abc import Sequence
+from ipaddress import ip_address, ip_interface
 
 from installer.state import State
 
@@ -24,11 +25,17 @@ def _old_addresses(state: State) -> list[str]:
 
 
 def _reminder(state: State, old: Sequence[str]) -> str:
+    static = ip_interface(state.wanted.static_address)
+    if not any(ip_address(one) in static.network for one in old):
+        return (
+            f"{state.wanted.name} keeps its old address {', '.join(old)} until `make boards` "
+            f"reaches it at {static.ip}, which is in another subnet. If that is a mistake, correct "
+            "raftpi_static_address, and run `make boards`."
+        )
     step = "run `make boards` again"
     # The playbook never removes the address by which it reaches the board.
     if state.board.host in old:
-        static = state.wanted.static_address.partition("/")[0]
-        step = f"set its ansible_host to {static}, and {step}"
+        step = f"set its ansible_host to {static.ip}, and {step}"
     return (
         f"{state.wanted.name} still has its old address {', '.join(old)}, which your router may "
         f"give to another device. To remove it, {step}."

@@ -14,13 +14,15 @@ from pathlib import Path
 from typing import IO, Any
 
 from installer import paths
-from installer.board import Board, from_result
+from installer.board import Board, from_result, with_cluster
 from installer.state import State, from_description
 from raftpi.errors import UsageError
 
 QUIET = {"RAFTPI_ONLY_FAILURES": "1"}
 WITHOUT_VERDICT = ("--skip-tags", "raftpi_verdict")
 SILENCE_LIMIT_S = 30
+# Ansible begins a task before it knows whether to skip it. One that lasts this long is at work.
+AT_WORK_S = 5
 # The user's own, then one that Linux has, then one that macOS has.
 LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
 
@@ -36,7 +38,8 @@ class Ansible:
     def probe(self) -> list[Board]:
         """Try to log in to all boards at the same time."""
         results = self._report(str(paths.INSTALLER / "probe.yml"))
-        return [from_result(one, has_password=bool(self.sudo_password)) for one in results]
+        has_password = bool(self.sudo_password)
+        return with_cluster([from_result(one, has_password=has_password) for one in results])
 
     def describe(self, boards: Sequence[Board], *, with_verdict: bool = False) -> list[State]:
         """Return what these boards have, and what the inventory wants of them."""
@@ -78,11 +81,17 @@ class Ansible:
         paths.LOG.touch(0o600)
         with paths.LOG.open("a") as log, tempfile.TemporaryDirectory() as directory:
             plugins["RAFTPI_RESULTS"] = directory
-            with _naming_the_task(Path(directory, "task")):
+            with _naming_the_task(Path(directory)):
                 code = self._run([*asks, *words], {**plugins, **environment}, log)
             files = [Path(directory, name) for name in ("report", "recap")]
             results = {one.name: json.loads(one.read_bytes()) for one in files if one.exists()}
         recap = results.get("recap", {})
+        if code and recap.get("full"):
+            raise UsageError(
+                f"Not finished on {', '.join(recap['full'])}, because the SD card is full.\n"
+                "Free some space there, for example with `sudo apt-get clean`, and run the same "
+                "command again."
+            )
         if code and recap.get("unreachable") and not recap["failed"]:
             raise UsageError(
                 f"Not finished on {', '.join(recap['unreachable'])}, which cannot be reached.\n"
@@ -128,13 +137,18 @@ class Ansible:
 
 
 @contextmanager
-def _naming_the_task(path: Path) -> Iterator[None]:
-    """Print regularly the name in this file, so that no step waits in silence."""
+def _naming_the_task(directory: Path) -> Iterator[None]:
+    """Print regularly what the callback has left in `directory`, so that no step is silent."""
+
+    def read(name: str) -> str:
+        path = directory / name
+        return path.read_text() if path.exists() else ""
 
     def repeat() -> None:
-        while not has_ended.wait(SILENCE_LIMIT_S):
-            task = path.read_text() if path.exists() else ""
-            print(f"    Now: {task or 'Start Ansible'}", flush=True)
+        while not has_ended.wait(SILENCE_LIMIT_S - AT_WORK_S):
+            before = read("task")
+            if not has_ended.wait(AT_WORK_S):
+                print(f"    {progress_line(before, read('task'), read('done'))}", flush=True)
 
     has_ended, thread = threading.Event(), threading.Thread(target=repeat, daemon=True)
     thread.start()
@@ -143,6 +157,16 @@ def _naming_the_task(path: Path) -> Iterator[None]:
     finally:
         has_ended.set()
         thread.join()
+
+
+def progress_line(before: str, now: str, done: str) -> str:
+    """Name the task that has run since `before`, or else the last one that has worked on a board.
+
+    `before` and `now` have the number of a task, a space and its name.
+    """
+    if now and now == before:
+        return f"Now: {now.partition(' ')[2]}"
+    return f"Done: {done}" if done else "Now: Start Ansible"
 
 
 def _extra(**variables: object) -> list[str]:

@@ -2,7 +2,8 @@
 
 The usual output goes to a file meanwhile. With RAFTPI_ONLY_FAILURES, it prints nothing else. With
 RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON. In the directory
-RAFTPI_RESULTS it leaves the files `task` (the current one), `report` and `recap`.
+RAFTPI_RESULTS it leaves the files `report` and `recap`, and of the tasks that work on boards,
+`task` (the current one, after its number) and `done` (the last one that was not skipped).
 """
 
 import gc
@@ -23,6 +24,11 @@ LONG_TASKS = {
     "Wait until the board has received": "has the data",
 }
 FAILURE_FIELDS = ("msg", "cmd", "stdout", "stderr", "module_stdout", "module_stderr", "censored")
+CHECKS = ("ansible.builtin.assert", "ansible.builtin.fail")
+# These do nothing on a board.
+LOCAL_ACTIONS = (*CHECKS, *(f"ansible.builtin.{name}" for name in ("debug", "set_fact", "meta")))
+ROLE = "/roles/raftpi/"
+DISK_FULL = "No space left on device"
 
 
 class CallbackModule(CallbackBase):  # type: ignore[misc]
@@ -36,6 +42,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         super().__init__()
         self._play: Any = None
         self._printed: set[str] = set()
+        self._task_count = 0
+        self._full_hosts: set[str] = set()
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         self._play = play
@@ -47,18 +55,23 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         gc.freeze()
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
-        _leave("task", task.name.partition(" (FAILED")[0])
+        self._task_count += 1
+        _leave("task", f"{self._task_count} {_name(task)}" if _works_on_board(task) else "")
 
     def v2_playbook_on_handler_task_start(self, task: Any) -> None:
-        _leave("task", task.name)
+        self.v2_playbook_on_task_start(task, False)
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
-        recap = {"changed": stats.changed, "failed": stats.failures, "unreachable": stats.dark}
-        _leave("recap", json.dumps({k: [h for h in v if v[h]] for k, v in recap.items()}))
+        counts = {"changed": stats.changed, "failed": stats.failures, "unreachable": stats.dark}
+        recap = {name: [host for host in one if one[host]] for name, one in counts.items()}
+        recap["full"] = sorted(self._full_hosts)
+        _leave("recap", json.dumps(recap))
 
     def v2_runner_on_ok(self, result: Any) -> None:
         if report := result.result.get("ansible_facts", {}).get("installer_report"):
             _leave("report", report)
+        if _works_on_board(result.task):
+            _leave("done", _name(result.task))
         # Not at the start of the play, because all its tasks may be skipped.
         self._progress(f"- {self._play.name}")
         done = [text for name, text in LONG_TASKS.items() if result.task.name.startswith(name)]
@@ -73,14 +86,20 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if ignore_errors:
             return
-        self._print(f"FAILED on {result.host.name}: {result.task.name}")
-        items = [one for one in result.result.get("results", []) if isinstance(one, dict)]
-        for one in [
-            result.result,
-            *(item for item in items if item.get("failed") or item.get("rc")),
-        ]:
-            texts = [_indented(one[field]) for field in FAILURE_FIELDS if one.get(field)]
-            self._print("\n".join(texts))
+        host, task = result.host.name, result.task
+        reasons = _reasons(result.result)
+        if any(DISK_FULL in text for text in reasons):
+            self._full_hosts.add(host)
+            if result.result.get("unreachable"):
+                # Ansible could not create its temporary directory, and blames the login.
+                reasons = [_indented(DISK_FULL)]
+        if task.action in CHECKS and ROLE in task.get_path():
+            # Any board may make a check for all. The message names those that it is about.
+            texts = ["\n".join(["STOPPED:", *reasons])]
+        else:
+            texts = [f"FAILED on {host}: {_name(task)}", *reasons]
+        for text in texts:
+            self._print(text)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         self.v2_runner_on_failed(result, bool(result.task.ignore_unreachable))
@@ -101,6 +120,24 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if text and text not in self._printed:
             self._printed.add(text)
             print(text, file=sys.stderr, flush=True)
+
+
+def _name(task: Any) -> str:
+    return str(task.name).partition(" (FAILED")[0]
+
+
+def _works_on_board(task: Any) -> bool:
+    return task.action not in LOCAL_ACTIONS and "include_" not in task.action
+
+
+def _reasons(result: dict[str, Any]) -> list[str]:
+    """Return what a failed task has said, and each failed item of its loop."""
+    items = [one for one in result.get("results", []) if isinstance(one, dict)]
+    failed = [result, *(item for item in items if item.get("failed") or item.get("rc"))]
+    return [
+        "\n".join(_indented(one[field]) for field in FAILURE_FIELDS if one.get(field))
+        for one in failed
+    ]
 
 
 def _leave(name: str, text: str) -> None:

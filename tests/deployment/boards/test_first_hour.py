@@ -76,7 +76,7 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     used = laptop.run(f"cd /\n{FIRST_COMMANDS}")
     assert "committed at index" in used
     token = used.split()[-1]
-    assert len(printed.splitlines()) - printed.count("    Now: ") < 50, printed
+    assert len(printed.splitlines()) - len(re.findall("    (Now|Done): ", printed)) < 50, printed
     assert PASSWORD not in printed
     assert token not in printed
     (address,) = re.findall(r"Dashboard: (\S+)", printed)

@@ -10,6 +10,7 @@ import pytest
 
 from tests.deployment.boards.bench import layout
 from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.bench.card import SIZE_BYTES
 from tests.deployment.boards.damage import (
     MILD,
     MISSPELT,
@@ -24,14 +25,22 @@ from tests.deployment.boards.household import (
     FIFTH,
     FOURTH,
     MAKE_BOARDS,
-    NETWORK_LIMIT_S,
     SUBNET,
     addresses_of,
     new_household,
     wait_for_names,
 )
-from tests.deployment.boards.in_use import MANUAL_ADDRESS, InUse
-from tests.deployment.boards.laptop import PASSWORD, USER, as_user
+from tests.deployment.boards.in_use import InUse
+from tests.deployment.boards.laptop import USER
+from tests.deployment.boards.repair_steps import (
+    edit_inventory,
+    is_well,
+    own_address,
+    pull_the_plug,
+    switch_on,
+    type_on,
+    verdict,
+)
 from tests.deployment.boards.second_week import RAFTPI, from_page
 from tests.deployment.boards.services import (
     DAEMON,
@@ -56,11 +65,6 @@ OF_A_HOUSEHOLD = {
     "rm /etc/avahi/services/raftpi.service": "services/raftpi.service is missing",
     ": > /etc/raftpi/web-tokens.toml": "web-tokens.toml has other content",
 }
-AFTER_MANY_POWER_CUTS = (
-    "elections in 15 minutes",
-    "has crashed or lost its power",
-    'finds again and again "pi13 has been silent',
-)
 PINS = f"""\
     raftpi_pin_factory: {PIN_FACTORY}
     raftpi_lamp_environment: {{RECORDING_PINS_FILE: {RECORD}}}
@@ -95,36 +99,6 @@ def install(household):
     household.laptop.run(f"make boards\n{RAFTPI} put mode eco")
 
 
-def edit_inventory(household, pattern, replacement):
-    path = household.laptop.clone / "ansible/inventory.yml"
-    text, count = re.subn(pattern, replacement, path.read_text())
-    assert count, text
-    path.write_text(text)
-
-
-def switch_on(boards):
-    """Wait only for SSH, because a daemon that waits for its address holds up the boot."""
-    for board in boards:
-        board.power_on()
-
-    def are_reachable():
-        return all(one.is_on() and is_active(one, "ssh") and addresses_of(one) for one in boards)
-
-    wait_until(are_reachable, "the boards have an address", NETWORK_LIMIT_S, poll_s=1)
-    wait_for_names()
-
-
-def pull_the_plug(*boards):
-    Board.cut_together(boards)
-    switch_on(boards)
-
-
-def type_on(board, commands):
-    """Run commands as the owner, who types her password for sudo."""
-    words = as_user(board, "sh", "-ec", f"sudo -S true\n{commands}")
-    subprocess.run(words, input=f"{PASSWORD}\n", text=True, check=True, timeout=120)
-
-
 def write_card(household, board):
     household.write_card(board)
     Deployment.install_recording_pins(board)
@@ -139,24 +113,8 @@ def start_as_advised(board):
     type_on(board, "\n".join(re.findall("sudo systemctl start(?: raftpi[a-z-]*)+", doctor(board))))
 
 
-def verdict(laptop):
-    return laptop.run(f"{RAFTPI} status --check || true")
-
-
 def wait_for_verdict(laptop, text):
     wait_until(lambda: text in verdict(laptop), text, 120, poll_s=2)
-
-
-def is_well(shown):
-    """Return whether the verdict at the end names nothing but this test's many power cuts."""
-    print(shown[-1000:])
-    rest = re.sub(rf"- .*({'|'.join(AFTER_MANY_POWER_CUTS)}).*\n", "", shown)
-    return rest.endswith(("The cluster is healthy.\n", "The cluster needs attention.\n"))
-
-
-def own_address(board):
-    (address,) = addresses_of(board) - {MANUAL_ADDRESS}
-    return address
 
 
 def a_misspelt_value(household):
@@ -165,7 +123,19 @@ def a_misspelt_value(household):
     damage(faults)
     pull_the_plug(SECOND, THIRD)
     assert not is_active(THIRD, LED_SERVICE)
-    assert_all_named(faults, household.laptop.run("make boards"))
+    printed = household.laptop.run("make boards")
+    assert_all_named(faults, printed)
+    assert "FAILED" not in printed
+
+
+def a_full_card(household):
+    filler = THIRD.path("/filler")
+    # The card is in memory, so most of it is only reserved.
+    THIRD.attempt("sh", "-c", f"fallocate -l {SIZE_BYTES} /filler; head -c 50M /dev/zero >>/filler")
+    printed = household.laptop.run("make boards", fails=True)
+    filler.unlink()
+    assert "Not finished on pi13, because the SD card is full" in printed, printed
+    assert "cannot be reached" not in printed
 
 
 def a_typo_that_is_mended_by_hand(household):
@@ -388,6 +358,7 @@ def a_static_address_with_netplan(household):
     "repair",
     [
         a_misspelt_value,
+        a_full_card,
         a_typo_that_is_mended_by_hand,
         damage_of_every_kind,
         mild_damage_that_stops_the_next_boot,

@@ -44,6 +44,7 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     usual = {"id": number, "name": f"pi{number}", "release": RELEASE, "settings": {}}
     usual["is_insecure"] = False
     description = {
+        "card": {},
         "survey": both | (new if is_new else installed) | survey,
         "texts": [
             f"{k}={base64.b64encode(v.encode()).decode()}" for k, v in (files | dict(texts)).items()

@@ -6,12 +6,14 @@ tests/deployment/boards/test_first_hour.py runs it on virtual boards.
 import os
 import subprocess
 import sys
+from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
-from installer import checks, credentials, inventory, next_steps, paths, request, yaml_text
-from installer.board import from_result
+from installer import checks, credentials, inventory, login, next_steps, paths, request, yaml_text
+from installer.board import from_result, with_cluster
 from raftpi.errors import UsageError
 from tests import ROOT
 from tests.deployment.installer.boards import NOW_S, board, probe_result, state
@@ -145,6 +147,51 @@ def test_the_advice_for_a_board_that_is_not_found_names_imager_and_wifi():
     (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
     for cause in ("Imager 2.0", "2.4 GHz", "mixed WPA2/WPA3"):
         assert cause in found
+
+
+def silent(host, reason):
+    return from_result(probe_result(host) | {"login": {"msg": reason}})
+
+
+def test_a_member_that_is_off_needs_no_advice_on_imager_but_a_new_board_does():
+    off, new = silent("pi2.local", "No route to host"), silent("attic", "No route to host")
+    for_member, for_new = checks.login_problems(
+        with_cluster([board("pi1.local", installed="yes"), off, new])
+    )
+    assert for_member.endswith("its network, and its ansible_host in the inventory.")
+    assert "Imager" in for_new
+    assert "Imager" in checks.login_problems(with_cluster([board("pi1.local"), off]))[0]
+
+
+def test_a_name_that_is_not_found_is_tried_again_first():
+    unknown = silent("pi2.local", "ssh: Could not resolve hostname pi2.local")
+    assert "\n    Try again first" in checks.login_problems([unknown])[0]
+    answers = iter([[unknown], [board("pi2.local")]])
+    with ExitStack() as stack:
+        (found,) = login.log_in(SimpleNamespace(probe=answers.__next__), stack)
+    assert found.is_usable
+
+
+@pytest.mark.parametrize("facts", [{"mdns": "yes"}, {}])
+def test_avahi_is_advised_only_where_it_is_missing(facts):
+    boards = [board("a.local"), board("b.local", unresolved="a.local", **facts)]
+    (found,) = checks.problems(boards, NOW_S)
+    assert ("Try again first" in found, "avahi" in found) == (bool(facts), not facts)
+
+
+@pytest.mark.parametrize("user_id", [0, 1000])
+def test_a_refused_login_under_sudo_advises_a_run_without_it(monkeypatch, user_id):
+    monkeypatch.setenv("SUDO_USER", "anna")
+    monkeypatch.setattr(os, "geteuid", lambda: user_id)
+    (found,) = checks.login_problems([silent("a", "root@a: Permission denied (publickey).")])
+    assert ("Run this without sudo" in found) == (user_id == 0)
+
+
+@pytest.mark.parametrize("start", ["", "\ufeff", "# my boards\r\n"])
+def test_an_inventory_in_ini_form_is_named(start):
+    paths.INVENTORY.write_text(f"{start}[raftpi]\r\npi1 raftpi_id=1\r\n")
+    with pytest.raises(UsageError, match=r"(?s)is in INI form.*ansible-inventory"):
+        inventory.check_syntax()
 
 
 def test_equal_remedies_are_printed_once():

@@ -23,6 +23,11 @@ def test_an_old_address_is_named_with_the_step_that_removes_it():
     assert "set its ansible_host to 10.0.0.2, and run" in by_old
 
 
+def test_an_address_in_another_subnet_is_doubted():
+    (found,) = reminders([board_with(["10.0.7.167/24", STATIC])])
+    assert "until `make boards` reaches it at 10.0.0.2, which is in another subnet" in found
+
+
 def test_no_reminder_is_given_without_an_address_to_remove():
     assert reminders([board_with([STATIC]), board_with([OLD])]) == []
     assert reminders([board_with([OLD, STATIC], address="10.0.0.167")]) == []

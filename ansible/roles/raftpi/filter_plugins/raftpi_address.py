@@ -28,10 +28,31 @@ def interface(interfaces, wanted, static, reached_at):
                     f"raftpi_interface {INVENTORY}"
                 )
             return {"name": name, "addresses": found["addresses"]} | found["connection"]
+    if wanted:
+        raise ValueError(
+            f"it has no interface {wanted} with an address (found: "
+            f"{', '.join(interfaces) or 'none'}): correct raftpi_interface {INVENTORY}"
+        )
+    subnets = [
+        f"{ipaddress.ip_interface(one).network} on {name}"
+        for name, found in interfaces.items()
+        for one in found["addresses"]
+    ]
     raise ValueError(
-        f"no interface fits {static} (found: {', '.join(interfaces) or 'none'}): "
-        f"set raftpi_interface {INVENTORY}"
+        f"its static address {static} is outside its subnet, which is "
+        f"{' or '.join(dict.fromkeys(subnets)) or 'unknown'}. Correct or delete "
+        f"raftpi_static_address, raftpi_gateway and raftpi_dns {INVENTORY}. Only if you prepare "
+        "the board for another network, set raftpi_interface"
     )
+
+
+def interface_error(interfaces, wanted, static, reached_at):
+    """Return why `interface` fails, or "". Ansible would bury the reason in its own error."""
+    try:
+        interface(interfaces, wanted, static, reached_at)
+    except ValueError as error:
+        return str(error)
+    return ""
 
 
 def nmcli_arguments(found, static, gateway, dns, in_use=()):
@@ -101,6 +122,7 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_interface": interface,
+            "raftpi_interface_error": interface_error,
             "raftpi_nmcli_arguments": nmcli_arguments,
             "raftpi_lacks_copy": lacks_copy,
             "raftpi_address_warning": address_warning,

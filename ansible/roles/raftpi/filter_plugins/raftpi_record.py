@@ -22,6 +22,7 @@ SETTINGS = tuple(
     for name in names.split()
 )
 MESSAGE_SETTINGS = ("raftpi_notify_url", "raftpi_notify_command", "raftpi_heartbeat_url")
+ADMIN_RIGHTS = ["admin", [], []]
 
 
 def setting_names(variables):
@@ -46,9 +47,9 @@ def read_record(encoded):
 
 def installed_clients(survey):
     """Return the entries of raftpi_clients that a board has. `survey` is without strips."""
-    trusted, rights = survey["trusted"] or {}, survey["rights"]
+    trusted, found = survey["trusted"] or {}, survey["rights"]
     boards = [node.get("name") for node in trusted.get("node", [])]
-    limited = [] if rights["is_by_hand"] else rights["clients"]
+    limited = [] if found["is_by_hand"] else found["clients"]
     return [
         *(one for one in trusted.get("client", []) if one.get("name") not in boards),
         *(one | {"role": "limited"} for one in limited),
@@ -58,6 +59,17 @@ def installed_clients(survey):
 def identity(entry):
     """Return the public key of a client, or the hash of a token."""
     return str(entry.get("public") or entry.get("sha256")).strip()
+
+
+def loses_access(before, after):
+    """Return whether one of the clients and tokens `before` may do less `after`, or nothing."""
+    new = {identity(one): rights(one) for one in after}
+    return any(new.get(identity(one)) not in (rights(one), ADMIN_RIGHTS) for one in before)
+
+
+def rights(entry):
+    """Return what a client or a token may do."""
+    return [entry.get("role", "ordinary"), entry.get("read", []), entry.get("write", [])]
 
 
 def record(boards):
@@ -121,6 +133,7 @@ class FilterModule:
             "raftpi_read_record": read_record,
             "raftpi_installed_clients": installed_clients,
             "raftpi_identity": identity,
+            "raftpi_loses_access": loses_access,
             "raftpi_record": record,
             "raftpi_change_numbers": change_numbers,
         }

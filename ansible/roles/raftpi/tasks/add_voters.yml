@@ -28,6 +28,18 @@
   changed_when: ansible_check_mode and raftpi_without_vote != []
   run_once: true
 
+- name: Warn of a board whose memory is too small for the data
+  ansible.builtin.debug:
+    msg: "{{ raftpi_memory_warning }}"
+  vars:
+    raftpi_memory_warning: >-
+      {{ raftpi_own_member.name | raftpi_memory_warning(raftpi_cards[inventory_hostname], raftpi_extra_settings,
+      [hostvars[raftpi_cluster.command_host].raftpi_initial_status.stdout]) }}
+  when:
+    - raftpi_cluster.command_host != "" and inventory_hostname in raftpi_cards
+    - inventory_hostname in raftpi_without_vote | map(attribute='host')
+    - raftpi_memory_warning != ""
+
 # All hosts run each round, but only one of them has something to do. So this is one after the other.
 - name: Give the boards their vote
   ansible.builtin.include_tasks: add_one_voter.yml

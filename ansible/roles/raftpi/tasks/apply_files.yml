@@ -1,6 +1,6 @@
 ---
 # raftpi_files is a result of the filter raftpi_differing_files.
-- name: Correct the files that differ
+- name: Write the files that are missing or differ
   raftpi_file:
     dest: "{{ item.dest }}"
     content: "{{ item.content | default(omit) }}"

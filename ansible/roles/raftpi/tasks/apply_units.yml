@@ -1,7 +1,7 @@
 ---
 # raftpi_units_now is a part of raftpi_unit_differences. Nothing is restarted, and a daemon with data
 # is only enabled.
-- name: Correct the units that differ
+- name: Start or stop services and timers
   ansible.builtin.systemd_service:
     name: "{{ item.name }}"
     enabled: "{{ item.is_on }}"

@@ -8,6 +8,9 @@
     quiet: true
   run_once: true
 
+- name: Leave out the boards whose SD cards contradict the inventory
+  ansible.builtin.import_tasks: leave_out_doubtful_boards.yml
+
 - name: Determine who is a member
   ansible.builtin.import_tasks: find_members.yml
   vars:
@@ -15,7 +18,7 @@
 
 - name: Find the board
   ansible.builtin.set_fact:
-    raftpi_selected_board: "{{ raftpi_members | raftpi_find_board(raftpi_board, raftpi_cluster) }}"
+    raftpi_selected_board: "{{ raftpi_members | raftpi_find_board(raftpi_leaving_name, raftpi_cluster) }}"
 
 - name: Find a board whose vote an interrupted run has taken away
   when: raftpi_selected_board == {}
@@ -29,13 +32,13 @@
 
     - name: Find the board among them
       ansible.builtin.set_fact:
-        raftpi_selected_board: "{{ ansible_play_hosts | map('extract', hostvars, ['_raftpi_settings', 'stdout']) | raftpi_listed_board(raftpi_board) }}"
+        raftpi_selected_board: "{{ ansible_play_hosts | map('extract', hostvars, ['_raftpi_settings', 'stdout']) | raftpi_listed_board(raftpi_leaving_name) }}"
 
 - name: Check that there is such a board
   ansible.builtin.assert:
     that: raftpi_selected_board != {}
     fail_msg: >-
-      There is no board {{ raftpi_board }}, neither in the inventory nor in the cluster. Its members are
+      There is no board {{ raftpi_board }}{{ '' if raftpi_doubtful_hosts else ', neither in the inventory nor' }} in the cluster. Its members are
       {{ raftpi_cluster.members | map(attribute='name') | join(', ') }}
     quiet: true
   run_once: true

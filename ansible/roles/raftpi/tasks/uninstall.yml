@@ -11,6 +11,20 @@
 - name: Check that the board is no member any more
   when: raftpi_board != 'all'
   block:
+    - name: Compare the SD cards with the inventory
+      ansible.builtin.import_tasks: compare_cards.yml
+      ignore_unreachable: true
+
+    - name: Check that the SD card is not that of a member
+      ansible.builtin.fail:
+        msg: "{{ raftpi_own_contradictions | raftpi_contradiction_lines + ['No board was changed.'] }}"
+      vars:
+        raftpi_own_contradictions: >-
+          {{ raftpi_contradictions | selectattr('host', 'equalto', (raftpi_members | raftpi_find_board(raftpi_board)).host)
+          | selectattr('is_about_id') | selectattr('is_member') | list }}
+      when: raftpi_own_contradictions != []
+      run_once: true
+
     - name: Determine who is a member
       ansible.builtin.import_tasks: find_members.yml
       vars:

@@ -1,0 +1,220 @@
+"""Filters that compare what each SD card says that it is with what the inventory says.
+
+A card is the output of files/card.py. It is judged by its node id, its name and its key, and never
+by its cluster id: a board that returns with an earlier cluster needs trust for `raftpi rejoin`.
+"""
+
+import json
+import shlex
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any, TypedDict
+
+# A card, or a board of the inventory with `host`, `id`, `name` and `address`.
+Table = Mapping[str, Any]
+
+# Usually the data goes to /var/lib/raftpi.copied, as in docs/TROUBLESHOOTING.md.
+SET_ASIDE = """
+    sudo systemctl stop 'raftpi*'
+    sudo mv -T --backup=numbered /etc/raftpi /etc/raftpi.copied
+    sudo mv -T --backup=numbered {data} {data}.copied
+Then `make boards` gives {board} its own keys, the data and its vote."""
+# For each kind of contradiction: what is wrong, and the step that helps.
+TEXTS = {
+    "same board": (
+        "The address of {board} leads to {other}.",
+        "Correct `ansible_host` of {board} in the inventory.",
+    ),
+    "copy": (
+        "The SD card of {board} is a copy of that of {other}: both have one key.",
+        "Leave {other} as it is. On {board}, set the copied files aside:" + SET_ASIDE,
+    ),
+    "stranger": (
+        "The address of {board} leads to an SD card that is no member: it has {other} with the id "
+        "{card_id}.",
+        "Check `ansible_host` and `raftpi_id` of {board} in the inventory. If they are right, and "
+        "no cluster\nneeds this card any more, set its files aside on {board}:" + SET_ASIDE,
+    ),
+    "other card": (
+        "The address of {board} leads to the SD card of {other}.",
+        "If addresses are mixed up in the inventory, correct `ansible_host` there.\n"
+        "If cards are in the wrong boards, switch these off, and put each card back.",
+    ),
+    "other id": (
+        "The inventory gives {board} the id {id}{holder}, but its SD card has the id {card_id}.",
+        "Set `raftpi_id` of {board} back to {card_id}. The id of a board never changes.",
+    ),
+    "other name": (
+        "The inventory calls the board with the id {id} {board}, but its SD card is {other}.",
+        "Call it {other} again in the inventory. A member keeps its name until it is removed.",
+    ),
+    "taken address": (
+        "The inventory gives {board} the address {address}, which {other} has now.",
+        "Correct `raftpi_static_address` or `raftpi_address` of {board} in the inventory.",
+    ),
+}
+# These cards belong to no member, so the members lose nothing if such a board is wiped or left out.
+OF_NO_MEMBER = ("copy", "stranger")
+# These matter only if the settings of the inventory are written.
+OF_SETTINGS = ("other name", "taken address")
+
+
+class Contradiction(TypedDict):
+    """`doubtful_hosts` are `host`, and a board that it is mistaken for if that has not answered."""
+
+    host: str
+    doubtful_hosts: list[str]
+    is_member: bool
+    is_about_id: bool
+    cause: str
+    remedy: str
+
+
+def cards(hosts: Iterable[str], hostvars: Mapping[str, Any]) -> dict[str, Table]:
+    """Return the cards that tasks/read_card.yml has read, by host."""
+    results = {host: hostvars[host].get("raftpi_card_run") or {} for host in hosts}
+    return {
+        host: json.loads(result["stdout_lines"][-1])
+        for host, result in results.items()
+        if result.get("rc") == 0
+    }
+
+
+def contradictions(
+    boards: Sequence[Table], cards: Mapping[str, Table], member_ids: Collection[int] = ()
+) -> list[Contradiction]:
+    """Return one for each board whose card contradicts the inventory. `cards` are by host.
+
+    `member_ids` are those that the leader lists. Without them, most cards decide who is a member.
+    """
+    comparison = _Comparison(boards, cards, member_ids or _listed_by_most(cards.values()))
+    found = (comparison.contradiction(board) for board in boards if board["host"] in cards)
+    return [one for one in found if one]
+
+
+def doubtful_hosts(found: Iterable[Contradiction]) -> list[str]:
+    """Return the hosts that count as off while access is taken away."""
+    return sorted({host for one in found for host in one["doubtful_hosts"]})
+
+
+def contradiction_lines(found: Sequence[Contradiction]) -> list[str]:
+    """Return all causes, and then each remedy once."""
+    remedies = dict.fromkeys(one["remedy"] for one in found)
+    return "\n".join([*(one["cause"] for one in found), *remedies]).splitlines()
+
+
+def _listed_by_most(cards: Iterable[Table]) -> list[int]:
+    lists = [card["member_ids"] for card in cards if card["member_ids"]]
+    counts = Counter(number for numbers in lists for number in numbers)
+    return [number for number, count in counts.items() if 2 * count > len(lists)]
+
+
+class _Comparison:
+    def __init__(
+        self, boards: Sequence[Table], cards: Mapping[str, Table], member_ids: Collection[int]
+    ) -> None:
+        self._boards = boards
+        self._cards = cards
+        self._member_ids = member_ids
+
+    def contradiction(self, board: Table) -> Contradiction | None:
+        card = self._cards[board["host"]]
+        if self._has_other_id(board):
+            return self._of_other_id(board)
+        # A board that is no member gets a new data directory when it joins, with any name.
+        has_other_name = card["data_name"] and board["name"] not in (card["name"], _name(card))
+        if card["has_data"] and has_other_name and board["id"] in self._member_ids:
+            return self._described("other name", board, self._board_with("name", _name(card)))
+        if board["address"] not in card["addresses"]:
+            for other in self._others(board):
+                if board["address"] in self._cards[other["host"]]["addresses"]:
+                    return self._described("taken address", board, other)
+        return None
+
+    def _has_other_id(self, board: Table) -> bool:
+        """Return whether the card is another node, and cannot become this one.
+
+        If only one of its two ids differs, it is damaged, and a run or `rejoin` repairs it. A card
+        without data takes any id, unless another board has its key.
+        """
+        card = self._cards[board["host"]]
+        if _id(card) == 0 or board["id"] in (card["id"], card["data_id"]):
+            return False
+        keys = [self._cards[other["host"]]["node_key"] for other in self._others(board)]
+        return bool(card["has_data"] or (card["node_key"] and card["node_key"] in keys))
+
+    def _of_other_id(self, board: Table) -> Contradiction:
+        card = self._cards[board["host"]]
+        owner = self._board_with("id", _id(card))
+        if owner and owner["host"] in self._cards and not self._has_other_id(owner):
+            owners_card = self._cards[owner["host"]]
+            if card["node_key"] == owners_card["node_key"]:
+                if card["boot_id"] == owners_card["boot_id"]:
+                    return self._described("same board", board, owner)
+                if card["node_key"]:
+                    return self._described("copy", board, owner)
+            if owners_card["has_data"] and _id(owners_card) == _id(card):
+                return self._described("stranger", board, None)
+        if _name(card) == board["name"] and (owner or _id(card) in self._member_ids):
+            return self._described("other id", board, owner)
+        if owner or _id(card) in self._member_ids:
+            return self._described("other card", board, owner)
+        return self._described("stranger", board, None)
+
+    def _described(self, kind: str, board: Table, other: Table | None) -> Contradiction:
+        """`other` is the board of the inventory that `board` is mistaken for, if there is one."""
+        card = self._cards[board["host"]]
+        holder = self._board_with("name", self._name_of_id(board["id"]))
+        fields = {
+            "board": board["name"],
+            "id": board["id"],
+            "holder": f" of {holder['name']}" if holder and holder is not board else "",
+            "address": board["address"],
+            "other": other["name"] if other else _name(card) or "a node",
+            "card_id": _id(card),
+            "data": shlex.quote(card["data"].rstrip("/")),
+        }
+        doubtful = [board["host"]]
+        if other and other["host"] not in self._cards:
+            doubtful.append(other["host"])
+        cause, remedy = TEXTS[kind]
+        return Contradiction(
+            host=board["host"],
+            doubtful_hosts=doubtful,
+            is_member=kind not in OF_NO_MEMBER,
+            is_about_id=kind not in OF_SETTINGS,
+            cause=cause.format_map(fields),
+            remedy=remedy.format_map(fields),
+        )
+
+    def _others(self, board: Table) -> list[Table]:
+        """Return the other boards whose cards were read."""
+        return [one for one in self._boards if one is not board and one["host"] in self._cards]
+
+    def _board_with(self, field: str, value: object) -> Table | None:
+        return next((one for one in self._boards if one[field] == value), None)
+
+    def _name_of_id(self, number: int) -> str:
+        return next((_name(card) for card in self._cards.values() if _id(card) == number), "")
+
+
+def _id(card: Table) -> int:
+    """Return the id of the node. That of its data counts first, because it cannot be changed."""
+    return int(card["data_id"] or card["id"])
+
+
+def _name(card: Table) -> str:
+    return str(card["data_name"] or card["name"])
+
+
+class FilterModule:
+    """The class that Ansible looks for."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        """Return the filters by name."""
+        return {
+            "raftpi_cards": cards,
+            "raftpi_contradictions": contradictions,
+            "raftpi_doubtful_hosts": doubtful_hosts,
+            "raftpi_contradiction_lines": contradiction_lines,
+        }

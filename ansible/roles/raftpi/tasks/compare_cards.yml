@@ -1,0 +1,8 @@
+---
+- name: Read the SD cards
+  ansible.builtin.import_tasks: read_card.yml
+
+- name: Compare the SD cards with the inventory
+  ansible.builtin.set_fact:
+    raftpi_cards: "{{ groups['raftpi'] | raftpi_cards(hostvars) }}"
+    raftpi_contradictions: "{{ raftpi_members | raftpi_contradictions(groups['raftpi'] | raftpi_cards(hostvars)) }}"

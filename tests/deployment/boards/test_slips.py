@@ -1,0 +1,270 @@
+"""An owner mixes up addresses, ids or SD cards. No run breaks the cluster, and the advice helps.
+
+Each test leaves the cluster healthy for the next.
+"""
+
+import json
+import re
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from tests import ROOT
+from tests.deployment.boards.bench.board import Board
+from tests.deployment.boards.household import (
+    BOARDS,
+    FIFTH,
+    FOURTH,
+    LAPTOP,
+    MAKE_BOARDS,
+    addresses_of,
+    new_household,
+    wait_for_addresses,
+    wait_for_names,
+)
+from tests.deployment.boards.laptop import PASSWORD, USER
+from tests.deployment.boards.repair_steps import (
+    edit_inventory,
+    is_well,
+    own_address,
+    pull_the_plug,
+    switch_on,
+    verdict,
+)
+from tests.deployment.boards.second_week import RAFTPI
+from tests.deployment.boards.services import DAEMON, is_active
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
+
+FIRST, SECOND, THIRD = BOARDS
+# 0.8.0 takes each key from the board that answers, and its example has static addresses.
+RELEASE_0_8_0 = "a304584a"
+OTHER_SUBNET = "192.168.2"
+EXCHANGED = (
+    "The address of pi12 leads to the SD card of pi13.",
+    "The address of pi13 leads to the SD card of pi12.",
+)
+
+
+@pytest.fixture(scope="module")
+def household(bench, tmp_path_factory):
+    with new_household(tmp_path_factory.mktemp("household")) as household:
+        print(household.laptop.run(f"{MAKE_BOARDS}\n{RAFTPI} put mode eco"))
+        yield household
+
+
+def inventory_of(household):
+    return household.laptop.clone / "ansible/inventory.yml"
+
+
+def enter_addresses(household, boards):
+    """Give the three hosts of the inventory the addresses of these boards."""
+    for host, board in zip(BOARDS, boards, strict=True):
+        entry = rf"({host.name}:\n +ansible_host:) .*"
+        edit_inventory(household, entry, rf"\1 {own_address(board)}")
+
+
+def exchange_ids(household):
+    edit_inventory(household, "raftpi_id: ([23])", lambda found: f"raftpi_id: {5 - int(found[1])}")
+
+
+def plain_ansible(household, words, directory="ansible", *, fails=False):
+    """Run a playbook with new SSH connections. Return its output without line breaks."""
+    laptop = household.laptop
+    (laptop.home / "password").write_text(PASSWORD)
+    printed = laptop.run(
+        f"export PATH=$PWD/.venv-boards/bin:$PATH ANSIBLE_SSH_CONTROL_PATH_DIR=$(mktemp -d)\n"
+        f"cd {directory}\n"
+        f"ssh-agent sh -c 'ssh-add && ansible-playbook --become-password-file ~/password {words}'",
+        fails=fails,
+    )
+    return " ".join(printed.split())
+
+
+def files_of(board):
+    return {one: one.read_bytes() for one in board.path("/etc/raftpi").rglob("*") if one.is_file()}
+
+
+@contextmanager
+def no_board_changes(boards=BOARDS):
+    before = [files_of(board) for board in boards]
+    yield
+    assert [files_of(board) for board in boards] == before
+
+
+def assert_names(printed, *texts):
+    print(printed[-3000:])
+    for text in texts:
+        assert text in printed
+
+
+def assert_is_healthy_after_a_boot(household):
+    laptop = household.laptop
+    pull_the_plug(*BOARDS)
+    wait_until(lambda: is_well(verdict(laptop)), "all is well", 180, poll_s=2)
+    assert laptop.run(f"{RAFTPI} member list").count(" voter ") == len(BOARDS)
+    assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"
+
+
+def swap_cards():
+    Board.cut_together([SECOND, THIRD])
+    FOURTH.mount_disk()
+    FOURTH.copy_disk_from(SECOND)
+    SECOND.copy_disk_from(THIRD)
+    THIRD.copy_disk_from(FOURTH)
+    FOURTH.erase_disk()
+    switch_on([SECOND, THIRD])
+
+
+def forget_host_keys(household):
+    """Follow the advice for boards with other host keys."""
+    commands = re.findall("ssh-keygen -R .*", household.laptop.run("make boards", fails=True))
+    assert len(commands) == 2
+    household.laptop.run("\n".join(commands))
+
+
+def test_exchanged_addresses_are_refused(household):
+    laptop = household.laptop
+    enter_addresses(household, [FIRST, THIRD, SECOND])
+    (laptop.clone / "ansible/backup").touch()
+    restore = "restore.yml -e raftpi_backup_file=$PWD/backup -e raftpi_replace_all_keys=true"
+    with no_board_changes():
+        printed = laptop.run("make boards", fails=True)
+        assert_names(printed, *EXCHANGED, "correct `ansible_host`", "No board was changed")
+        assert_names(laptop.run("make boards-site ARGS='--limit pi11'", fails=True), *EXCHANGED)
+        printed = laptop.run("make boards-recover", fails=True)
+        assert_names(printed, *EXCHANGED)
+        assert "FAILED" not in printed
+        for words in ("site.yml", restore):
+            assert_names(plain_ansible(household, words, fails=True), *EXCHANGED)
+        printed = laptop.run("make boards-uninstall raftpi_board=pi13", fails=True)
+        assert_names(printed, EXCHANGED[1])
+
+    enter_addresses(household, BOARDS)
+    printed = laptop.run("make boards")
+    assert_names(printed, f"Change the address of pi12 from pi12.local to {own_address(SECOND)}.")
+    assert not re.search("FAILED|WARNING|Now: (Fail|Print|Warn|Set the static)", printed)
+    assert_is_healthy_after_a_boot(household)
+
+
+def test_swapped_cards_are_refused(household):
+    laptop = household.laptop
+    swap_cards()
+    forget_host_keys(household)
+    with no_board_changes():
+        assert_names(laptop.run("make boards", fails=True), *EXCHANGED, "put each card back")
+    swap_cards()
+    forget_host_keys(household)
+    laptop.run("make boards")
+    assert_is_healthy_after_a_boot(household)
+
+
+def test_keys_that_an_earlier_release_has_crossed_are_repaired_by_one_run(household):
+    laptop = household.laptop
+    archive = subprocess.check_output(["git", "archive", RELEASE_0_8_0], cwd=ROOT)
+    (laptop.home / "old.tar").write_bytes(archive)
+    right = FIRST.path("/etc/raftpi/trusted.toml").read_text()
+    enter_addresses(household, [FIRST, THIRD, SECOND])
+    laptop.run(
+        "mkdir ~/old; tar xf ~/old.tar -C ~/old; cp -r dist ~/old\n"
+        "cp ansible/inventory.yml ansible/web-tokens.toml ~/old/ansible"
+    )
+    plain_ansible(household, "site.yml -e raftpi_ready_timeout_s=20", "~/old/ansible", fails=True)
+    for board in BOARDS:
+        board.sync()
+    pull_the_plug(*BOARDS)
+    assert FIRST.path("/etc/raftpi/trusted.toml").read_text() != right
+    assert not is_active(SECOND, DAEMON)
+
+    enter_addresses(household, BOARDS)
+    print(laptop.run("make boards"))
+    for board in BOARDS:
+        assert board.path("/etc/raftpi/trusted.toml").read_text() == right
+    assert_is_healthy_after_a_boot(household)
+
+
+def test_access_is_taken_away_beside_exchanged_ids(household):
+    laptop, before = household.laptop, inventory_of(household).read_text()
+    tokens = "--file ansible/web-tokens.toml"
+    laptop.run(f"{RAFTPI} web-token bert {tokens}; {RAFTPI} web-token carl {tokens}; make boards")
+    exchange_ids(household)
+    with no_board_changes():
+        printed = laptop.run("make boards", fails=True)
+        assert_names(printed, "gives pi12 the id 3 of pi13", "`raftpi_id` of pi12 back to 2")
+    with no_board_changes([SECOND, THIRD]):
+        laptop.run(f"{RAFTPI} web-token bert --remove {tokens}")
+        printed = laptop.run("make boards YES=1", fails=True)
+        assert_names(printed, "count as off: pi12, pi13", "Remove the token bert")
+        assert "bert" not in FIRST.path("/etc/raftpi/web-tokens.toml").read_text()
+        laptop.run(f"{RAFTPI} web-token carl --remove {tokens}")
+        assert_names(plain_ansible(household, "site.yml", fails=True), "were applied, on pi11")
+        assert "carl" not in FIRST.path("/etc/raftpi/web-tokens.toml").read_text()
+        assert_names(laptop.run("make boards-remove raftpi_board=pi13"), "pi13 is removed")
+    members = laptop.run(f"{RAFTPI} put a b; {RAFTPI} member list")
+    assert re.findall(r"(\d) +(pi\d+) +voter", members) == [("1", "pi11"), ("2", "pi12")]
+    assert "pi13" not in FIRST.path("/etc/raftpi/trusted.toml").read_text()
+
+    inventory_of(household).write_text(before)
+    laptop.run("make boards-remove raftpi_board=pi13")
+    laptop.run("make boards-add")
+    assert_is_healthy_after_a_boot(household)
+
+
+def test_a_new_board_with_too_little_memory_gets_a_warning(household):
+    laptop, before = household.laptop, inventory_of(household).read_text()
+    laptop.run(f"for n in 1 2 3; do {RAFTPI} put big/$n $(printf %0100000d 0); done")
+    household.write_card(FIFTH)
+    small = {"ansible_host": "pi15.local", "raftpi_id": 4, "raftpi_lamp": False}
+    small["raftpi_extra_settings"] = {"store": {"limit_bytes": 200_000}}
+    edit_inventory(household, "  hosts:\n", rf"\g<0>    pi15: {json.dumps(small)}\n")
+    assert_names(laptop.answer("make boards", "n"), "memory of pi15 is too small for the data")
+    inventory_of(household).write_text(before)
+    FIFTH.remove()
+
+
+def test_the_addresses_of_an_earlier_example_lock_nobody_out(household):
+    """This is the last test, because it begins with new cards behind another router."""
+    laptop = household.laptop
+    LAPTOP.sync()
+    Board.cut_together([LAPTOP, *BOARDS])
+    household.lan.start_router(OTHER_SUBNET)
+    LAPTOP.power_on()
+    LAPTOP.wait_until_up()
+    for board in BOARDS:
+        household.write_card(board)
+    wait_for_addresses(OTHER_SUBNET)
+    laptop.run("rm ~/.ssh/known_hosts")
+    usable = {board: own_address(board) for board in BOARDS}
+    example = ["git", "show", f"{RELEASE_0_8_0}:ansible/inventory.example.yml"]
+    inventory_of(household).write_bytes(subprocess.check_output(example, cwd=ROOT))
+    edit_inventory(household, r"ansible_host: 192\.168\.1\.(\d+)", r"ansible_host: pi\1.local")
+    edit_inventory(household, "ansible_user: pi", f"ansible_user: {USER}")
+    edit_inventory(household, "# (raftpi_lamp: false)", r"\1")
+
+    printed = plain_ansible(household, "site.yml", fails=True)
+    assert_names(printed, f"outside its subnet, which is {OTHER_SUBNET}.0/24", "Correct or delete")
+    assert "Finalization" not in printed
+
+    edit_inventory(household, "  vars:\n", r"\g<0>    raftpi_interface: eth0\n")
+    for _ in range(3):
+        assert_names(
+            plain_ansible(household, "site.yml"),
+            "WARNING: the static address 192.168.1.12/24 of zero1 is outside",
+            "WARNING: the router 192.168.1.1 of zero1 is outside",
+        )
+    pull_the_plug(*BOARDS)
+    for board in BOARDS:
+        assert usable[board] in addresses_of(board)
+
+    edit_inventory(household, r"192\.168\.1\.", f"{OTHER_SUBNET}.")
+    wait_for_names()
+    plain_ansible(household, "site.yml")
+    printed = plain_ansible(household, "site.yml")
+    assert_names(printed, "The cluster")
+    assert "WARNING: the" not in printed
+    pull_the_plug(*BOARDS)
+    for board in BOARDS:
+        assert addresses_of(board) == {f"{OTHER_SUBNET}.{board.number}"}
+    wait_until(lambda: FIRST.attempt("raftpi", "put", "a", "b").returncode == 0, "it writes", 120)
