@@ -19,7 +19,7 @@ AFTER_MANY_POWER_CUTS = (
 
 
 def edit_inventory(household, pattern, replacement):
-    path = household.laptop.clone / "ansible/inventory.yml"
+    path = inventory_of(household)
     text, count = re.subn(pattern, replacement, path.read_text())
     assert count, text
     path.write_text(text)
@@ -62,3 +62,26 @@ def is_well(shown):
 def own_address(board):
     (address,) = addresses_of(board) - {MANUAL_ADDRESS}
     return address
+
+
+def inventory_of(household):
+    return household.laptop.clone / "ansible/inventory.yml"
+
+
+def plain_ansible(household, words, directory="ansible", *, fails=False):
+    """Run a playbook with new SSH connections. Return its output without line breaks."""
+    laptop = household.laptop
+    (laptop.home / "password").write_text(PASSWORD)
+    printed = laptop.run(
+        f"export PATH=$PWD/.venv-boards/bin:$PATH ANSIBLE_SSH_CONTROL_PATH_DIR=$(mktemp -d)\n"
+        f"cd {directory}\n"
+        f"ssh-agent sh -c 'ssh-add && ansible-playbook --become-password-file ~/password {words}'",
+        fails=fails,
+    )
+    return " ".join(printed.split())
+
+
+def assert_names(printed, *texts):
+    print(printed[-3000:])
+    for text in texts:
+        assert text in printed

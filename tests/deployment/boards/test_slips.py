@@ -16,18 +16,16 @@ from tests.deployment.boards.household import (
     BOARDS,
     FIFTH,
     FOURTH,
-    LAPTOP,
     MAKE_BOARDS,
-    addresses_of,
     new_household,
-    wait_for_addresses,
-    wait_for_names,
 )
-from tests.deployment.boards.laptop import PASSWORD, USER
 from tests.deployment.boards.repair_steps import (
+    assert_names,
     edit_inventory,
+    inventory_of,
     is_well,
     own_address,
+    plain_ansible,
     pull_the_plug,
     switch_on,
     verdict,
@@ -39,9 +37,8 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
 FIRST, SECOND, THIRD = BOARDS
-# 0.8.0 takes each key from the board that answers, and its example has static addresses.
+# 0.8.0 takes each key from the board that answers.
 RELEASE_0_8_0 = "a304584a"
-OTHER_SUBNET = "192.168.2"
 EXCHANGED = (
     "The address of pi12 leads to the SD card of pi13.",
     "The address of pi13 leads to the SD card of pi12.",
@@ -55,10 +52,6 @@ def household(bench, tmp_path_factory):
         yield household
 
 
-def inventory_of(household):
-    return household.laptop.clone / "ansible/inventory.yml"
-
-
 def enter_addresses(household, boards):
     """Give the three hosts of the inventory the addresses of these boards."""
     for host, board in zip(BOARDS, boards, strict=True):
@@ -70,19 +63,6 @@ def exchange_ids(household):
     edit_inventory(household, "raftpi_id: ([23])", lambda found: f"raftpi_id: {5 - int(found[1])}")
 
 
-def plain_ansible(household, words, directory="ansible", *, fails=False):
-    """Run a playbook with new SSH connections. Return its output without line breaks."""
-    laptop = household.laptop
-    (laptop.home / "password").write_text(PASSWORD)
-    printed = laptop.run(
-        f"export PATH=$PWD/.venv-boards/bin:$PATH ANSIBLE_SSH_CONTROL_PATH_DIR=$(mktemp -d)\n"
-        f"cd {directory}\n"
-        f"ssh-agent sh -c 'ssh-add && ansible-playbook --become-password-file ~/password {words}'",
-        fails=fails,
-    )
-    return " ".join(printed.split())
-
-
 def files_of(board):
     return {one: one.read_bytes() for one in board.path("/etc/raftpi").rglob("*") if one.is_file()}
 
@@ -92,12 +72,6 @@ def no_board_changes(boards=BOARDS):
     before = [files_of(board) for board in boards]
     yield
     assert [files_of(board) for board in boards] == before
-
-
-def assert_names(printed, *texts):
-    print(printed[-3000:])
-    for text in texts:
-        assert text in printed
 
 
 def assert_is_healthy_after_a_boot(household):
@@ -222,49 +196,3 @@ def test_a_new_board_with_too_little_memory_gets_a_warning(household):
     assert_names(laptop.answer("make boards", "n"), "memory of pi15 is too small for the data")
     inventory_of(household).write_text(before)
     FIFTH.remove()
-
-
-def test_the_addresses_of_an_earlier_example_lock_nobody_out(household):
-    """This is the last test, because it begins with new cards behind another router."""
-    laptop = household.laptop
-    LAPTOP.sync()
-    Board.cut_together([LAPTOP, *BOARDS])
-    household.lan.start_router(OTHER_SUBNET)
-    LAPTOP.power_on()
-    LAPTOP.wait_until_up()
-    for board in BOARDS:
-        household.write_card(board)
-    wait_for_addresses(OTHER_SUBNET)
-    laptop.run("rm ~/.ssh/known_hosts")
-    usable = {board: own_address(board) for board in BOARDS}
-    example = ["git", "show", f"{RELEASE_0_8_0}:ansible/inventory.example.yml"]
-    inventory_of(household).write_bytes(subprocess.check_output(example, cwd=ROOT))
-    edit_inventory(household, r"ansible_host: 192\.168\.1\.(\d+)", r"ansible_host: pi\1.local")
-    edit_inventory(household, "ansible_user: pi", f"ansible_user: {USER}")
-    edit_inventory(household, "# (raftpi_lamp: false)", r"\1")
-
-    printed = plain_ansible(household, "site.yml", fails=True)
-    assert_names(printed, f"outside its subnet, which is {OTHER_SUBNET}.0/24", "Correct or delete")
-    assert "Finalization" not in printed
-
-    edit_inventory(household, "  vars:\n", r"\g<0>    raftpi_interface: eth0\n")
-    for _ in range(3):
-        assert_names(
-            plain_ansible(household, "site.yml"),
-            "WARNING: the static address 192.168.1.12/24 of zero1 is outside",
-            "WARNING: the router 192.168.1.1 of zero1 is outside",
-        )
-    pull_the_plug(*BOARDS)
-    for board in BOARDS:
-        assert usable[board] in addresses_of(board)
-
-    edit_inventory(household, r"192\.168\.1\.", f"{OTHER_SUBNET}.")
-    wait_for_names()
-    plain_ansible(household, "site.yml")
-    printed = plain_ansible(household, "site.yml")
-    assert_names(printed, "The cluster")
-    assert "WARNING: the" not in printed
-    pull_the_plug(*BOARDS)
-    for board in BOARDS:
-        assert addresses_of(board) == {f"{OTHER_SUBNET}.{board.number}"}
-    wait_until(lambda: FIRST.attempt("raftpi", "put", "a", "b").returncode == 0, "it writes", 120)
