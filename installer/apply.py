@@ -94,7 +94,8 @@ def _take_access_away(session: Session, states: list[State], listed: Sequence[Bo
         raise cards.refusal(session.contradictions)
     off = [one for one in listed if one.id and one not in [state.board for state in states]]
     print(cards.text(session.contradictions))
-    print(f"So these boards count as off: {', '.join(one.name for one in off)}.")
+    if off:
+        print(f"So these boards count as off: {', '.join(one.name for one in off)}.")
     session.ansible.inventories = [paths.INVENTORY]
     _play_partial(session, states, hosts, off)
     print(f"\n{cards.text(session.contradictions)}\nThen run `make boards` again.")

@@ -44,7 +44,8 @@ if [ "$user" -eq 0 ]; then
 elif [ "$code" -ne 0 ]; then
     {
         echo
-        echo 'Some files in this clone belong to root, probably from a run with sudo. To repair that:'
+        echo 'Some files in this clone belong to root, probably from a run with sudo. If the error'
+        echo 'above is about a permission, this repairs it:'
         echo "    sudo chown -R $owner $(quoted "$PWD")"
     } >&2
 fi

@@ -93,12 +93,13 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             if result.result.get("unreachable"):
                 # Ansible could not create its temporary directory, and blames the login.
                 reasons = [_indented(DISK_FULL)]
-        if task.action in CHECKS and ROLE in task.get_path():
-            # Any board may make a check for all. The message names those that it is about.
-            texts = ["\n".join(["STOPPED:", *reasons])]
+        if task.action not in CHECKS or ROLE not in task.get_path():
+            head = f"FAILED on {host}: {_name(task)}"
+        elif task.run_once:
+            head = "STOPPED:"  # the first board makes this check for all
         else:
-            texts = [f"FAILED on {host}: {_name(task)}", *reasons]
-        for text in texts:
+            head = f"STOPPED on {host}:"
+        for text in (head, *reasons):
             self._print(text)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:

@@ -34,7 +34,7 @@ def card(etc: Path) -> dict[str, Any]:
     return {
         "id": number,
         "name": names.get(number, ""),
-        "member_ids": sorted(names),
+        "members": [{"id": one, "name": name} for one, name in names.items()],
         "node_key": str(_read_toml(etc / "keys/node.key").get("public", "")),
         "data": data,
         # Uninstalling leaves the data, which then belongs to no node.

@@ -8,6 +8,7 @@ import json
 import shlex
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from ipaddress import ip_address
 from typing import Any, TypedDict
 
 # A card, or a board of the inventory with `host`, `id`, `name` and `address`.
@@ -45,11 +46,11 @@ TEXTS = {
         "Set `raftpi_id` of {board} back to {card_id}. The id of a board never changes.",
     ),
     "other name": (
-        "The inventory calls the board with the id {id} {board}, but its SD card is {other}.",
+        "The inventory renames {other}, which has the id {id}, to {board}.",
         "Call it {other} again in the inventory. A member keeps its name until it is removed.",
     ),
     "taken address": (
-        "The inventory gives {board} the address {address}, which {other} has now.",
+        "The inventory gives {board} the address {address}, but {other} has that address.",
         "Correct `raftpi_static_address` or `raftpi_address` of {board} in the inventory.",
     ),
 }
@@ -87,13 +88,13 @@ def contradictions(
 
     `member_ids` are those that the leader lists. Without them, most cards decide who is a member.
     """
-    comparison = _Comparison(boards, cards, member_ids or _listed_by_most(cards.values()))
+    comparison = _Comparison(boards, cards, member_ids)
     found = (comparison.contradiction(board) for board in boards if board["host"] in cards)
     return [one for one in found if one]
 
 
 def doubtful_hosts(found: Iterable[Contradiction]) -> list[str]:
-    """Return the hosts that count as off while access is taken away."""
+    """Return the hosts that count as off because of these contradictions."""
     return sorted({host for one in found for host in one["doubtful_hosts"]})
 
 
@@ -103,10 +104,11 @@ def contradiction_lines(found: Sequence[Contradiction]) -> list[str]:
     return "\n".join([*(one["cause"] for one in found), *remedies]).splitlines()
 
 
-def _listed_by_most(cards: Iterable[Table]) -> list[int]:
-    lists = [card["member_ids"] for card in cards if card["member_ids"]]
-    counts = Counter(number for numbers in lists for number in numbers)
-    return [number for number, count in counts.items() if 2 * count > len(lists)]
+def _listed_by_most(cards: Iterable[Table]) -> list[tuple[int, str]]:
+    """Return the id and the name of each member that most of these cards list."""
+    lists = [card["members"] for card in cards if card["members"]]
+    counts = Counter((one["id"], one["name"]) for listed in lists for one in listed)
+    return [member for member, count in counts.items() if 2 * count > len(lists)]
 
 
 class _Comparison:
@@ -115,51 +117,79 @@ class _Comparison:
     ) -> None:
         self._boards = boards
         self._cards = cards
-        self._member_ids = member_ids
+        self._member_ids = member_ids or [number for number, _ in _listed_by_most(cards.values())]
 
     def contradiction(self, board: Table) -> Contradiction | None:
-        card = self._cards[board["host"]]
         if self._has_other_id(board):
             return self._of_other_id(board)
-        # A board that is no member gets a new data directory when it joins, with any name.
-        has_other_name = card["data_name"] and board["name"] not in (card["name"], _name(card))
-        if card["has_data"] and has_other_name and board["id"] in self._member_ids:
-            return self._described("other name", board, self._board_with("name", _name(card)))
-        if board["address"] not in card["addresses"]:
-            for other in self._others(board):
-                if board["address"] in self._cards[other["host"]]["addresses"]:
-                    return self._described("taken address", board, other)
+        if self._has_other_name(board):
+            name = _name(self._cards[board["host"]])
+            return self._described("other name", board, self._board_with("name", name))
+        if self._wants_taken_address(board):
+            return self._described("taken address", board, self._holder_of_address(board))
         return None
 
     def _has_other_id(self, board: Table) -> bool:
         """Return whether the card is another node, and cannot become this one.
 
-        If only one of its two ids differs, it is damaged, and a run or `rejoin` repairs it. A card
-        without data takes any id, unless another board has its key.
+        A card without data takes any id, unless another board has its key.
         """
         card = self._cards[board["host"]]
-        if _id(card) == 0 or board["id"] in (card["id"], card["data_id"]):
+        if _id(card) in (0, board["id"]):
             return False
         keys = [self._cards[other["host"]]["node_key"] for other in self._others(board)]
         return bool(card["has_data"] or (card["node_key"] and card["node_key"] in keys))
 
+    def _has_other_name(self, board: Table) -> bool:
+        """Return whether the inventory renames a member, whose daemon would refuse its data.
+
+        A card that is no member, or is of an earlier cluster, gets new data with any name.
+        """
+        card = self._cards[board["host"]]
+        if not card["has_data"] or card["data_name"] in ("", board["name"]):
+            return False
+        witnesses = [self._cards[other["host"]] for other in self._others(board)]
+        if len(self._boards) == 1:
+            witnesses = [card]
+        is_known = (board["id"], card["data_name"]) in _listed_by_most(witnesses)
+        return is_known and board["id"] in self._member_ids
+
+    def _wants_taken_address(self, board: Table) -> bool:
+        """Return whether another board has the address, and cannot move away from it."""
+        waiting = [board]
+        while holder := self._holder_of_address(waiting[-1]):
+            if holder in waiting or not _is_ip_address(holder["address"]):
+                return True
+            if holder["address"] == waiting[-1]["address"]:
+                return True
+            waiting.append(holder)
+        return False
+
+    def _holder_of_address(self, board: Table) -> Table | None:
+        """Return the other board that has the address which the inventory gives this one."""
+        for one in [board, *self._others(board)]:
+            if board["address"] in self._cards[one["host"]]["addresses"]:
+                return None if one is board else one
+        return None
+
     def _of_other_id(self, board: Table) -> Contradiction:
         card = self._cards[board["host"]]
         owner = self._board_with("id", _id(card))
-        if owner and owner["host"] in self._cards and not self._has_other_id(owner):
-            owners_card = self._cards[owner["host"]]
-            if card["node_key"] == owners_card["node_key"]:
-                if card["boot_id"] == owners_card["boot_id"]:
-                    return self._described("same board", board, owner)
-                if card["node_key"]:
-                    return self._described("copy", board, owner)
-            if owners_card["has_data"] and _id(owners_card) == _id(card):
-                return self._described("stranger", board, None)
-        if _name(card) == board["name"] and (owner or _id(card) in self._member_ids):
-            return self._described("other id", board, owner)
-        if owner or _id(card) in self._member_ids:
-            return self._described("other card", board, owner)
-        return self._described("stranger", board, None)
+        # The card that the inventory has for this id, if it has answered in its place.
+        original = self._cards.get(owner["host"]) if owner else None
+        if original and _id(original) != _id(card):
+            original = None
+        has_same_key = original is not None and card["node_key"] == original["node_key"]
+
+        if original and has_same_key and card["boot_id"] == original["boot_id"]:
+            return self._described("same board", board, owner)
+        if has_same_key and card["node_key"]:
+            return self._described("copy", board, owner)
+        is_known = owner is not None or _id(card) in self._member_ids
+        if not is_known or (original and original["has_data"]):
+            return self._described("stranger", board, None)
+        kind = "other id" if _name(card) == board["name"] else "other card"
+        return self._described(kind, board, owner)
 
     def _described(self, kind: str, board: Table, other: Table | None) -> Contradiction:
         """`other` is the board of the inventory that `board` is mistaken for, if there is one."""
@@ -196,6 +226,14 @@ class _Comparison:
 
     def _name_of_id(self, number: int) -> str:
         return next((_name(card) for card in self._cards.values() if _id(card) == number), "")
+
+
+def _is_ip_address(text: str) -> bool:
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return True
 
 
 def _id(card: Table) -> int:

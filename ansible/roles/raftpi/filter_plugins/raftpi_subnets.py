@@ -3,9 +3,9 @@
 `found` is the result of the filter raftpi_interface, and `static` has its prefix length.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from ipaddress import ip_address, ip_interface
-from typing import Any
+from typing import Any, TypedDict
 
 Table = Mapping[str, Any]
 
@@ -14,51 +14,123 @@ ADDRESS_OUTSIDE = (
     "raftpi_static_address, unless you prepare the board for another network"
 )
 ROUTER_OUTSIDE = (
-    "the router {gateway} of {name} is outside its present subnet, {subnets}, so the board has no "
+    "the router {router} of {name} is outside its present subnet, {subnets}, so the board has no "
     "internet here. Correct raftpi_gateway and raftpi_dns, unless you prepare the board for "
     "another network"
 )
-NOT_REACHED = (
-    "{name} keeps its old address {old}, because this computer does not reach it at {address}"
+ROUTER_KEPT = (
+    "the router {router} of {name} is outside its present subnet, {subnets}. It is not set, "
+    "because this computer reaches the board through the present one. Correct raftpi_gateway"
 )
+NOT_REACHED = (
+    "{name} keeps its old address {old}, because this computer does not reach it at {address}. If "
+    "the address is right, try it as ansible_host"
+)
+SUBNET_TOO_SMALL = (
+    "{name} keeps its old address {old}, because the subnet of {static} lacks this computer, "
+    "{computer}. Correct the prefix length"
+)
+
+
+class AddressPlan(TypedDict):
+    """`kept` are the old addresses that must stay. Without a `gateway`, the board keeps its own."""
+
+    kept: list[str]
+    gateway: str
+    warnings: list[str]
 
 
 def removable_addresses(found: Table, static: str, in_use: Collection[str]) -> list[str]:
     """Return the addresses that a run removes, if it reaches the board at the static one."""
     if static not in found["addresses"]:
         return []
-    others = [one.partition("/")[0] for one in found["addresses"] if one != static]
-    # The static address itself may be there with another prefix length.
-    return [one for one in others if one not in in_use and one != static.partition("/")[0]]
+    others = [_host(one) for one in found["addresses"] if _host(one) != _host(static)]
+    return [one for one in others if one not in in_use]
 
 
-def subnet_warnings(
-    found: Table, name: str, static: str, gateway: str, *, old: Collection[str], is_reached: bool
-) -> list[str]:
-    """Return a sentence for each setting that does not fit the network in which the board is now.
+def address_plan(
+    found: Table,
+    survey: Table,
+    *,
+    name: str,
+    static: str,
+    gateway: str,
+    removable: Collection[str],
+    login: str,
+) -> AddressPlan:
+    """Return what may be changed now, and a sentence for each doubt.
 
-    `old` is the result of `removable_addresses`. `is_reached`: this computer has reached the board
-    at the static address. Until then, that address says nothing about the network.
+    `login` is what a login has printed: the board's boot id, and $SSH_CONNECTION. If there are
+    `removable` addresses, this login was tried at the static one.
     """
+    computer, reached_at = _connection(login, survey["boot_id"], static)
+    is_reached = reached_at == _host(static)
+    # Until the board is reached there, the static address says nothing about the network.
     present = [one for one in found["addresses"] if one != static or is_reached]
-    networks = [ip_interface(one).network for one in present or found["addresses"]]
-    subnets = " or ".join(dict.fromkeys(map(str, networks)))
-    address = static.partition("/")[0]
+    present = present or found["addresses"]
+    router = gateway or found["ipv4.gateway"]
+    # The answers to this computer may still use the route of an old address.
+    needs_old_route = _is_inside(computer, present) and _is_outside(computer, [static])
+    everywhere = [one for link in survey["interfaces"].values() for one in link["addresses"]]
 
-    def is_outside(text: str) -> bool:
-        try:
-            return bool(networks) and not any(ip_address(text) in one for one in networks)
-        except ValueError:
-            return False  # there is none, or NetworkManager refuses it
+    texts = []
+    if _is_outside(_host(static), present):
+        texts.append(ADDRESS_OUTSIDE)
+    if _is_outside(router, present):
+        if gateway and _is_outside(computer, everywhere):
+            texts.append(ROUTER_KEPT)
+            gateway = ""
+        else:
+            texts.append(ROUTER_OUTSIDE)
+    kept = []
+    if removable and (needs_old_route or not is_reached):
+        texts.append(SUBNET_TOO_SMALL if is_reached else NOT_REACHED)
+        kept = list(removable)
 
-    warnings = []
-    if is_outside(address):
-        warnings.append(ADDRESS_OUTSIDE.format(static=static, name=name, subnets=subnets))
-    if is_outside(gateway):
-        warnings.append(ROUTER_OUTSIDE.format(gateway=gateway, name=name, subnets=subnets))
-    if old and not is_reached:
-        warnings.append(NOT_REACHED.format(name=name, old=", ".join(old), address=address))
-    return warnings
+    fields = {
+        "name": name,
+        "static": static,
+        "address": _host(static),
+        "router": router,
+        "computer": computer,
+        "old": ", ".join(kept),
+        "subnets": " or ".join(dict.fromkeys(str(ip_interface(one).network) for one in present)),
+    }
+    return AddressPlan(
+        kept=kept, gateway=gateway, warnings=[one.format_map(fields) for one in texts]
+    )
+
+
+def _connection(login: str, boot_id: str, static: str) -> tuple[str, str]:
+    """Return the addresses of this computer and of the board, or "" if the login has failed."""
+    words = login.split()
+    if boot_id not in words:
+        return "", ""
+    connection = words[words.index(boot_id) + 1 :]
+    if len(connection) < 3:
+        return "", _host(static)  # without SSH, as on the board itself, no address is needed
+    return connection[0], connection[2]
+
+
+def _host(address: str) -> str:
+    return address.partition("/")[0]
+
+
+def _is_ipv4(text: str) -> bool:
+    try:
+        return ip_address(text).version == 4
+    except ValueError:
+        return False
+
+
+def _is_inside(text: str, addresses: Iterable[str]) -> bool:
+    """Return whether an address is in the subnet of one of these `addresses`."""
+    return _is_ipv4(text) and any(ip_address(text) in ip_interface(a).network for a in addresses)
+
+
+def _is_outside(text: str, addresses: Collection[str]) -> bool:
+    """Return the opposite, if there is an address and a subnet to compare."""
+    return _is_ipv4(text) and bool(addresses) and not _is_inside(text, addresses)
 
 
 class FilterModule:
@@ -68,5 +140,5 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_removable_addresses": removable_addresses,
-            "raftpi_subnet_warnings": subnet_warnings,
+            "raftpi_address_plan": address_plan,
         }

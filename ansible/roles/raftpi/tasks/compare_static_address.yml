@@ -20,14 +20,15 @@
   ansible.builtin.set_fact:
     raftpi_removable_addresses: "{{ raftpi_own_interface | raftpi_removable_addresses(raftpi_static_address, raftpi_addresses_in_use) }}"
 
-# A new connection with the owner's settings for this host. ssh takes the first value of each option.
-- name: Try to reach the board at its static address
-  ansible.builtin.raw: cat /proc/sys/kernel/random/boot_id
+# A new connection with the owner's settings for this host, and with its known host key.
+- name: Log in to the board, at its static address if an old one is to be removed
+  ansible.builtin.raw: sh -c 'cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"'
   vars:
     ansible_become: false
-    ansible_ssh_args: >-
-      -o ControlPath=none -o ConnectTimeout=15 -o HostName={{ raftpi_static_address | split('/') | first }}
-      {{ hostvars[inventory_hostname].ansible_ssh_args | default('') }} -o HostKeyAlias={{ raftpi_known_host }}
+    ansible_ssh_common_args: >-
+      {{ hostvars[inventory_hostname].ansible_ssh_common_args | default(lookup('ansible.builtin.env', 'ANSIBLE_SSH_COMMON_ARGS')) }}
+      {{ raftpi_static_options if raftpi_removable_addresses else '' }}
+    raftpi_static_options: -o ControlPath=none -o HostName={{ raftpi_static_address | split('/') | first }} -o HostKeyAlias={{ raftpi_known_host }}
     raftpi_ssh_host: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
     raftpi_ssh_port: "{{ hostvars[inventory_hostname].ansible_port | default(22) }}"
     raftpi_known_host: "{{ raftpi_ssh_host if raftpi_ssh_port | int == 22 else '[%s]:%s' | format(raftpi_ssh_host, raftpi_ssh_port) }}"
@@ -36,22 +37,20 @@
   failed_when: false
   ignore_unreachable: true
   check_mode: false
-  when: raftpi_removable_addresses != [] and ansible_host | default('') != raftpi_static_address | split('/') | first
+
+- name: Determine what may be changed now
+  ansible.builtin.set_fact:
+    raftpi_address_plan: >-
+      {{ raftpi_own_interface | raftpi_address_plan(raftpi_survey, name=inventory_hostname, static=raftpi_static_address,
+      gateway=raftpi_gateway | default('', true), removable=raftpi_removable_addresses, login=raftpi_static_login.stdout | default('')) }}
 
 - name: Determine the new settings
   ansible.builtin.set_fact:
     raftpi_nmcli_arguments: >-
-      {{ raftpi_own_interface | raftpi_nmcli_arguments(raftpi_static_address, raftpi_gateway, raftpi_dns | raftpi_list,
-      raftpi_addresses_in_use + ([] if raftpi_is_reached else raftpi_removable_addresses)) }}
-    raftpi_subnet_warnings: >-
-      {{ raftpi_own_interface | raftpi_subnet_warnings(inventory_hostname, raftpi_static_address, raftpi_gateway | string,
-      old=raftpi_removable_addresses, is_reached=raftpi_is_reached) }}
-  vars:
-    raftpi_is_reached: >-
-      {{ ansible_host | default('') == raftpi_static_address | split('/') | first
-      or raftpi_survey.boot_id in raftpi_static_login.stdout | default('') }}
+      {{ raftpi_own_interface | raftpi_nmcli_arguments(raftpi_static_address, raftpi_address_plan.gateway, raftpi_dns | raftpi_list,
+      raftpi_addresses_in_use + raftpi_address_plan.kept) }}
 
 - name: Warn of a static address that does not fit the network
   ansible.builtin.debug:
-    msg: "{{ raftpi_subnet_warnings | map('regex_replace', '^', 'WARNING: ') | list }}"
-  when: raftpi_subnet_warnings != []
+    msg: "{{ raftpi_address_plan.warnings | map('regex_replace', '^', 'WARNING: ') | list }}"
+  when: raftpi_address_plan.warnings != []
