@@ -11,6 +11,9 @@
           {{ raftpi_address | default(raftpi_static_address, true) | default(ansible_host, true)
           | default(inventory_hostname) | split('/') | first }}
 
+    - name: Find an address at which this computer reaches the board
+      ansible.builtin.import_tasks: ../ansible/roles/raftpi/tasks/find_usable_address.yml
+
     - name: Collect facts
       ansible.builtin.raw: >-
         sh -c {{ lookup('ansible.builtin.file', 'probe.sh') | quote }} sh

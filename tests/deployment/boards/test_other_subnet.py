@@ -56,8 +56,8 @@ def test_the_addresses_of_an_earlier_example_lock_nobody_out(household):
         assert usable[board] in addresses_of(board)
 
     edit_inventory(household, r"192\.168\.1\.", f"{OTHER_SUBNET}.")
-    plain_ansible(household, "site.yml")
-    printed = plain_ansible(household, "site.yml")
+    assert_names(household.laptop.run("make boards YES=1"), "zero1 still has its old address")
+    printed = household.laptop.run("make boards")
     assert_names(printed, "The cluster")
     assert "WARNING: the" not in printed
     pull_the_plug(*BOARDS)

@@ -11,7 +11,8 @@ Table = Mapping[str, Any]
 
 ADDRESS_OUTSIDE = (
     "the static address {static} of {name} is outside its present subnet, {subnets}. Correct "
-    "raftpi_static_address, unless you prepare the board for another network"
+    "raftpi_static_address, unless you prepare the board for another network. Its name may lead to "
+    "that address, so for your own ssh, use {usable}"
 )
 ROUTER_OUTSIDE = (
     "the router {router} of {name} is outside its present subnet, {subnets}, so the board has no "
@@ -91,6 +92,7 @@ def address_plan(
         "name": name,
         "static": static,
         "address": _host(static),
+        "usable": " or ".join(map(_host, present)),
         "router": router,
         "computer": computer,
         "old": ", ".join(kept),

@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Read the SD cards
   ansible.builtin.import_tasks: read_card.yml
 

@@ -25,9 +25,11 @@
   ansible.builtin.raw: sh -c 'cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"'
   vars:
     ansible_become: false
+    ansible_control_path: "{{ 'none' if raftpi_removable_addresses else hostvars[inventory_hostname].ansible_control_path | default('') }}"
+    # After find_usable_address.yml has chosen an address, its options apply. It prefers the static one.
     ansible_ssh_common_args: >-
-      {{ hostvars[inventory_hostname].ansible_ssh_common_args | default(lookup('ansible.builtin.env', 'ANSIBLE_SSH_COMMON_ARGS')) }}
       {{ raftpi_static_options if raftpi_removable_addresses else '' }}
+      {{ hostvars[inventory_hostname].ansible_ssh_common_args | default(lookup('ansible.builtin.env', 'ANSIBLE_SSH_COMMON_ARGS')) }}
     raftpi_static_options: -o ControlPath=none -o HostName={{ raftpi_static_address | split('/') | first }} -o HostKeyAlias={{ raftpi_known_host }}
     raftpi_ssh_host: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
     raftpi_ssh_port: "{{ hostvars[inventory_hostname].ansible_port | default(22) }}"

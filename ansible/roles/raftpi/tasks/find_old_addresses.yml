@@ -4,6 +4,9 @@
 - name: Check that no board is left out
   ansible.builtin.import_tasks: check_no_limit.yml
 
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Try the addresses in the inventory
   ansible.builtin.command: cat /etc/raftpi/raftpi.toml
   register: _raftpi_probe

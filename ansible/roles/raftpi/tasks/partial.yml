@@ -2,6 +2,9 @@
 - name: Check the inventory
   ansible.builtin.import_tasks: check_inventory.yml
 
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Collect information about the board
   ansible.builtin.import_tasks: survey.yml
 
