@@ -23,14 +23,26 @@ def log_in(ansible: Ansible, stack: ExitStack) -> list[Board]:
         boards = ansible.probe()
     if not sys.stdin.isatty():
         return boards
-    keys = {key for board in boards if board.refuses_key for key in ssh_keys.locked_keys(board)}
-    if keys:
-        stack.enter_context(ssh_keys.unlocked(sorted(keys)))
+    if _unlock_keys(boards, stack):
         boards = ansible.probe()
     if not any(board.needs_sudo_password for board in boards):
         return boards
     ansible.sudo_password = getpass.getpass("Password for sudo on the boards: ")
     return ansible.probe()
+
+
+def allow_new_connections(ansible: Ansible, stack: ExitStack) -> None:
+    """Ask for a passphrase that `log_in` did not need, because earlier connections were open."""
+    if sys.stdin.isatty():
+        _unlock_keys(ansible.probe(connects_again=True), stack)
+
+
+def _unlock_keys(boards: list[Board], stack: ExitStack) -> bool:
+    """Ask for the passphrases that refused logins may need. Return whether there were any."""
+    keys = {key for board in boards if board.refuses_key for key in ssh_keys.locked_keys(board)}
+    if keys:
+        stack.enter_context(ssh_keys.unlocked(sorted(keys)))
+    return bool(keys)
 
 
 def wait_until_ready(

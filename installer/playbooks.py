@@ -35,9 +35,13 @@ class Ansible:
     inventories: Sequence[Path] = ()
     sudo_password: str = field(default="", repr=False)
 
-    def probe(self) -> list[Board]:
-        """Try to log in to all boards at the same time."""
-        results = self._report(str(paths.INSTALLER / "probe.yml"))
+    def probe(self, *, connects_again: bool = False) -> list[Board]:
+        """Try to log in to all boards at the same time.
+
+        The connections of an earlier run last some minutes. `connects_again` ignores them.
+        """
+        options = _extra(ansible_control_path="none") if connects_again else []
+        results = self._report(str(paths.INSTALLER / "probe.yml"), *options)
         has_password = bool(self.sudo_password)
         return with_cluster([from_result(one, has_password=has_password) for one in results])
 

@@ -59,7 +59,7 @@ def test_the_addresses_of_an_earlier_example_lock_nobody_out(household):
     assert_names(household.laptop.run("make boards YES=1"), "zero1 still has its old address")
     printed = household.laptop.run("make boards")
     assert_names(printed, "The cluster")
-    assert "WARNING: the" not in printed
+    assert "WARNING" not in printed
     pull_the_plug(*BOARDS)
     for board in BOARDS:
         assert addresses_of(board) == {f"{OTHER_SUBNET}.{board.number}"}

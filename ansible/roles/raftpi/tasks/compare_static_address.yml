@@ -22,7 +22,7 @@
 
 # A new connection with the owner's settings for this host, and with its known host key.
 - name: Log in to the board, at its static address if an old one is to be removed
-  ansible.builtin.raw: sh -c 'cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"'
+  ansible.builtin.shell: cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"
   vars:
     ansible_become: false
     ansible_control_path: "{{ 'none' if raftpi_removable_addresses else hostvars[inventory_hostname].ansible_control_path | default('') }}"
