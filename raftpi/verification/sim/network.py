@@ -57,6 +57,7 @@ class SimulatedNetwork:
         self.blocked_bulk: set[Link] = set()
         self.extra_delay_us: dict[Link, int] = {}
         self.sent: list[tuple[int, int, NodeMessage]] | None = None
+        self.arriving_sent_us = 0  # when the message was sent that `deliver` gets
         self._scheduler = scheduler
         self._rng = rng
         self._trace = trace
@@ -154,6 +155,7 @@ class SimulatedNetwork:
 
         def arrive() -> None:
             if not self._taken or (when_us, send.node_id, send.message) not in self._taken:
+                self.arriving_sent_us = now_us
                 self._arrive(source, send)
 
         self._trace.under_way(when_us)
