@@ -35,7 +35,7 @@ PIP_OPTIONS = (
     *("--platform=manylinux2014_x86_64", "--platform=any"),
 )
 
-# These parts of raftpi need a terminal, processes, sockets or hardware.
+# These parts of raftpi need a terminal, processes, sockets or hardware, or nothing here uses them.
 LEFT_OUT = (
     "cli",
     "demo",
@@ -45,6 +45,7 @@ LEFT_OUT = (
     "led",
     "local_cluster",
     "notify",
+    "recovery",
     "strip",
     "testing",
     "verification/search",
@@ -58,6 +59,22 @@ LEFT_OUT = (
     *(f"transport/{name}.py" for name in ("client_socket", "curve", "peer_sockets", "sockets")),
     *(f"transport/{name}.py" for name in ("diagnosis", "status_feed")),
     *(f"web/{name}.py" for name in ("access_control", "laptop", "private_link", "server")),
+    *(f"web/{name}.py" for name in ("certificate", "cors", "token_guard")),
+    *(f"config/{name}.py" for name in ("hosts_file", "report_file")),
+    *(f"daemon/{name}.py" for name in ("gateway_tokens", "network_monitor", "reload")),
+    *(f"health/{name}.py" for name in ("member_change", "member_plan", "verdict")),
+    *(f"one_board/{name}.py" for name in ("entries", "record_file")),
+    *(f"one_board/report/{name}.py" for name in ("comparison", "job_problems", "problems")),
+    *(f"system/{name}.py" for name in ("certificate", "json_log", "mounts", "shell_command")),
+    *(f"system/{name}.py" for name in ("damage_record", "permissions", "systemctl", "voltage")),
+    *(f"client/tools/{name}.py" for name in ("cluster_monitor", "comparison", "member_steps")),
+    *(f"transport/{name}.py" for name in ("connection_limit", "key_rotation", "rights_file")),
+)
+# The pages use the simulator's boards and network, but not its clients, faults and checks.
+SIMULATOR = ROOT / "raftpi" / "verification" / "sim"
+SIMULATOR_MODULES = (
+    *("__init__", "cluster", "disk", "disk_queue", "durable_log", "network", "node_driver"),
+    *("promises", "recorder", "trace", "virtual_time"),
 )
 # Parts of the standard library and the packages that nothing here uses, by the beginning of their
 # names. They would make the first visit longer.
@@ -77,6 +94,8 @@ UNUSED_LIBRARY = (
     *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
     "concurrent/futures/process.",
     *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
+    *(f"starlette/{name}." for name in ("config", "schemas", "templating")),
+    *(f"starlette/middleware/{name}." for name in ("sessions", "wsgi")),
     # Formats
     *("configparser.", "email/_header_value_parser.", "email/headerregistry.", "email/mime/"),
     *("mailbox.", "plistlib.", "sqlite3/", "tarfile.", "wave.", "xml/", "zoneinfo/"),
@@ -184,6 +203,8 @@ def python_modules(standard_library: Path, wheels: Path) -> Iterator[tuple[str, 
                     yield name, archive.read(name)
     for folder in (ROOT / "raftpi", SOURCES / "python"):
         for path in folder.rglob("*.py"):
+            if path.parent == SIMULATOR and path.stem not in SIMULATOR_MODULES:
+                continue
             if not any(path.is_relative_to(ROOT / "raftpi" / name) for name in LEFT_OUT):
                 yield path.relative_to(ROOT).as_posix(), path.read_bytes()
 

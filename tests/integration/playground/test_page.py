@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from playground.build import SIMULATOR
 from raftpi.verification.sim.plan import PlanOverrides
 from raftpi.verification.sim.run import run_seed
 from tests.integration.browser.accessibility import accessibility_problems
@@ -36,8 +37,15 @@ DISPLAYS = {
     "light": {"viewport": STAGE, "color_scheme": "light"},
     "phone": {"viewport": PHONE, "color_scheme": "dark", "has_touch": True, "is_mobile": True},
 }
+SIMULATOR_SOURCES = {path.name: path.read_text() for path in SIMULATOR.glob("*.py")}
 SIMULATE = """
-import json
+import json, pathlib
+import raftpi.verification.sim
+# The site has only the modules of the simulator that its pages need.
+pathlib.Path("/tmp/sim").mkdir()
+for name, source in {sources!r}.items():
+    pathlib.Path("/tmp/sim", name).write_text(source)
+raftpi.verification.sim.__path__.append("/tmp/sim")
 from raftpi.verification.sim.run import run_seed
 from raftpi.verification.sim.plan import PlanOverrides
 json.dumps([run_seed(seed, PlanOverrides(coordination=0 < seed % 4 < 3)).digest
@@ -288,7 +296,10 @@ def test_simulated_runs_are_the_same_as_with_cpython(
     page = visit(server.url + "replay.html?recording=rogue").page
     seeds = range(seed_count)
     # The workers go on while this process simulates the same runs.
-    page.evaluate(START_SIMULATIONS, [SIMULATE.format(seeds=seeds[i::2]) for i in range(2)])
+    page.evaluate(
+        START_SIMULATIONS,
+        [SIMULATE.format(sources=SIMULATOR_SOURCES, seeds=seeds[i::2]) for i in range(2)],
+    )
     expected = [
         run_seed(seed, PlanOverrides(coordination=0 < seed % 4 < 3)).digest for seed in seeds
     ]
