@@ -79,7 +79,7 @@ def _apply(session: Session) -> bool:
 def _apply_partly(session: Session, states: list[State], silent: Sequence[Board]) -> None:
     """Give the members that answer the changes that do not need the `silent` boards."""
     problems = [*checks.login_problems(silent), IF_LOST]
-    hosts = [one.board.name for one in states if one.id in members.certain_ids(states)]
+    hosts = members.certain_hosts(states)
     if not hosts or members.possible_ids(states).isdisjoint(one.id for one in silent):
         raise login.refusal(problems)
     print(f"No answer from {', '.join(one.name for one in silent)}.")
@@ -89,7 +89,7 @@ def _apply_partly(session: Session, states: list[State], silent: Sequence[Board]
 
 def _take_access_away(session: Session, states: list[State], listed: Sequence[Board]) -> None:
     """Do the same while SD cards contradict the inventory. `states` are those of the others."""
-    hosts = [one.board.name for one in states if one.id in members.certain_ids(states)]
+    hosts = members.certain_hosts(states)
     if not hosts:
         raise cards.refusal(session.contradictions)
     off = [one for one in listed if one.id and one not in [state.board for state in states]]

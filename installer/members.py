@@ -23,6 +23,11 @@ def certain_ids(states: Sequence[State]) -> set[int]:
     return ids(of_leader(states)) or {one for one in counts if 2 * counts[one] > board_count}
 
 
+def certain_hosts(states: Sequence[State]) -> list[str]:
+    """Return the hosts of the boards that have one of the `certain_ids`."""
+    return [one.board.name for one in states if one.id in certain_ids(states)]
+
+
 def possible_ids(states: Sequence[State]) -> set[int]:
     """Return the ids that the leader lists, or without one, that any board with data lists."""
     return ids(of_leader(states) or in_files([state for state in states if state.has_data]))

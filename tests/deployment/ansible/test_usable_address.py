@@ -34,11 +34,14 @@ def test_an_address_is_chosen_only_beside_one_that_fails(addresses, usable, expe
     ("answer", "expected"),
     [(ANSWER, ["192.168.1.11", "192.168.2.107"]), (ANSWER[:-2], []), (ANSWER[:20], []), (b"", [])],
 )
-def test_all_addresses_of_a_whole_answer_are_read(answer, expected):
+@pytest.mark.parametrize("missed_count", [0, 1])
+def test_all_addresses_of_a_whole_answer_are_read(answer, expected, missed_count):
     with socket.socket(type=socket.SOCK_DGRAM) as board, ThreadPoolExecutor() as pool:
         board.bind(("127.0.0.1", 0))
         found = pool.submit(script.announced_addresses, "pi1.local", board.getsockname())
-        query, sender = board.recvfrom(100)
+        board.settimeout(30)
+        for _ in range(1 + missed_count):
+            query, sender = board.recvfrom(100)
         board.sendto(answer, sender)
         assert query[12:] == QUESTION
         assert found.result() == expected

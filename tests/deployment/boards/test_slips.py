@@ -17,6 +17,7 @@ from tests.deployment.boards.household import (
     FIFTH,
     FOURTH,
     MAKE_BOARDS,
+    cable_pulled,
     new_household,
 )
 from tests.deployment.boards.repair_steps import (
@@ -184,6 +185,17 @@ def test_access_is_taken_away_beside_exchanged_ids(household):
     laptop.run("make boards-remove raftpi_board=pi13")
     laptop.run("make boards-add")
     assert_is_healthy_after_a_boot(household)
+
+
+def test_a_removal_without_a_board_beyond_doubt_advises_no_recovery(household):
+    before = inventory_of(household).read_text()
+    edit_inventory(household, "raftpi_id: ([12])", lambda found: f"raftpi_id: {3 - int(found[1])}")
+    with cable_pulled(THIRD), no_board_changes():
+        printed = plain_ansible(household, "remove.yml -e raftpi_board=pi13", fails=True)
+    inventory_of(household).write_text(before)
+    assert_names(printed, "gives pi11 the id 2 of pi12", "Correct the inventory")
+    assert "recover" not in printed
+    wait_until(lambda: is_well(verdict(household.laptop)), "all is well", 180, poll_s=2)
 
 
 def test_a_new_board_with_too_little_memory_gets_a_warning(household):

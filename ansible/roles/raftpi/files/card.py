@@ -37,8 +37,8 @@ def card(etc: Path) -> dict[str, Any]:
         "members": [{"id": one, "name": name} for one, name in names.items()],
         "node_key": str(_read_toml(etc / "keys/node.key").get("public", "")),
         "data": data,
-        # Uninstalling leaves the data, which then belongs to no node.
-        "has_data": identity != b"" and etc.is_dir(),
+        "has_settings": etc.is_dir(),
+        "has_data": identity != b"",
         "data_id": data_id,
         "data_name": data_name,
     }

@@ -10,10 +10,13 @@ import socket
 import struct
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 # A query from another port gets its answer by unicast (RFC 6762, section 6.7).
 MDNS = ("224.0.0.251", 5353)
-ANSWER_TIMEOUT_S = 1
+# A board in power save may miss a query.
+QUERY_COUNT = 3
+ANSWER_TIMEOUT_S = 0.5
 CONNECT_TIMEOUT_S = 3
 HEADER = struct.Struct("!4xHH4x")  # the numbers of questions and of answers
 RECORD = struct.Struct("!H6xH")  # after the name: the type, and the length of the data
@@ -38,10 +41,13 @@ def announced_addresses(name: str, server: tuple[str, int] = MDNS) -> list[str]:
         question = labels + struct.pack("!xHH", TYPE_A, CLASS_IN)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as connection:
             connection.settimeout(ANSWER_TIMEOUT_S)
-            connection.sendto(HEADER.pack(1, 0) + question, server)
-            return _addresses_in(connection.recv(9000))
+            for _ in range(QUERY_COUNT):
+                connection.sendto(HEADER.pack(1, 0) + question, server)
+                with suppress(TimeoutError):
+                    return _addresses_in(connection.recv(9000))
     except (OSError, ValueError, IndexError, struct.error):
-        return []
+        pass
+    return []
 
 
 def _addresses_in(message: bytes) -> list[str]:

@@ -15,11 +15,13 @@ from typing import Any, TypedDict
 Table = Mapping[str, Any]
 
 # Usually the data goes to /var/lib/raftpi.copied, as in docs/TROUBLESHOOTING.md.
-SET_ASIDE = """
-    sudo systemctl stop 'raftpi*'
-    sudo mv -T --backup=numbered /etc/raftpi /etc/raftpi.copied
+SET_ASIDE = """{set_settings_aside}
     sudo mv -T --backup=numbered {data} {data}.copied
 Then `make boards` gives {board} its own keys, the data and its vote."""
+# Uninstalling leaves only the data.
+SET_SETTINGS_ASIDE = """
+    sudo systemctl stop 'raftpi*'
+    sudo mv -T --backup=numbered /etc/raftpi /etc/raftpi.copied"""
 # For each kind of contradiction: what is wrong, and the step that helps.
 TEXTS = {
     "same board": (
@@ -148,9 +150,7 @@ class _Comparison:
         card = self._cards[board["host"]]
         if not card["has_data"] or card["data_name"] in ("", board["name"]):
             return False
-        witnesses = [self._cards[other["host"]] for other in self._others(board)]
-        if len(self._boards) == 1:
-            witnesses = [card]
+        witnesses = [self._cards[other["host"]] for other in self._others(board)] or [card]
         is_known = (board["id"], card["data_name"]) in _listed_by_most(witnesses)
         return is_known and board["id"] in self._member_ids
 
@@ -202,6 +202,7 @@ class _Comparison:
             "address": board["address"],
             "other": other["name"] if other else _name(card) or "a node",
             "card_id": _id(card),
+            "set_settings_aside": SET_SETTINGS_ASIDE if card["has_settings"] else "",
             "data": shlex.quote(card["data"].rstrip("/")),
         }
         doubtful = [board["host"]]

@@ -5,7 +5,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from ipaddress import ip_address, ip_interface
-from typing import Any, TypedDict
+from typing import Any, NamedTuple, TypedDict
 
 Table = Mapping[str, Any]
 
@@ -41,11 +41,18 @@ class AddressPlan(TypedDict):
     warnings: list[str]
 
 
+class _Connection(NamedTuple):
+    """The addresses at the two ends of a login."""
+
+    computer: str
+    board: str
+
+
 def removable_addresses(found: Table, static: str, in_use: Collection[str]) -> list[str]:
     """Return the addresses that a run removes, if it reaches the board at the static one."""
     if static not in found["addresses"]:
         return []
-    others = [_host(one) for one in found["addresses"] if _host(one) != _host(static)]
+    others = [_host(one) for one in found["addresses"] if one != static]
     return [one for one in others if one not in in_use]
 
 
@@ -57,21 +64,21 @@ def address_plan(
     static: str,
     gateway: str,
     removable: Collection[str],
-    login: str,
+    logins: Iterable[str],
 ) -> AddressPlan:
     """Return what may be changed now, and a sentence for each doubt.
 
-    `login` is what a login has printed: the board's boot id, and $SSH_CONNECTION. If there are
-    `removable` addresses, this login was tried at the static one.
+    Each of the `logins` has printed the board's boot id and $SSH_CONNECTION, or has failed. If
+    there are `removable` addresses, the last one was tried at the static address.
     """
-    computer, reached_at = _connection(login, survey["boot_id"], static)
-    is_reached = reached_at == _host(static)
-    # Until the board is reached there, the static address says nothing about the network.
-    present = [one for one in found["addresses"] if one != static or is_reached]
-    present = present or found["addresses"]
+    connections = _connections(logins, survey["boot_id"], static)
+    computer = connections[-1].computer if connections else ""
+    reached = [one.board for one in connections]
+    is_reached = _host(static) in reached
+    present = _of_present_subnets(found["addresses"], static, reached)
     router = gateway or found["ipv4.gateway"]
     # The answers to this computer may still use the route of an old address.
-    needs_old_route = _is_inside(computer, present) and _is_outside(computer, [static])
+    needs_old_route = _is_inside(computer, found["addresses"]) and _is_outside(computer, [static])
     everywhere = [one for link in survey["interfaces"].values() for one in link["addresses"]]
 
     texts = []
@@ -103,15 +110,29 @@ def address_plan(
     )
 
 
-def _connection(login: str, boot_id: str, static: str) -> tuple[str, str]:
-    """Return the addresses of this computer and of the board, or "" if the login has failed."""
-    words = login.split()
-    if boot_id not in words:
-        return "", ""
-    connection = words[words.index(boot_id) + 1 :]
-    if len(connection) < 3:
-        return "", _host(static)  # without SSH, as on the board itself, no address is needed
-    return connection[0], connection[2]
+def _connections(logins: Iterable[str], boot_id: str, static: str) -> list[_Connection]:
+    """Return those of the logins that have reached this board."""
+    connections = []
+    for words in map(str.split, logins):
+        if boot_id not in words:
+            continue
+        fields = words[words.index(boot_id) + 1 :]
+        if len(fields) < 3:
+            # Without SSH, as on the board itself, no address is needed.
+            connections.append(_Connection(computer="", board=_host(static)))
+        else:
+            connections.append(_Connection(computer=fields[0], board=fields[2]))
+    return connections
+
+
+def _of_present_subnets(addresses: list[str], static: str, reached: Collection[str]) -> list[str]:
+    """Return the addresses in whose subnet the board was reached.
+
+    Any other one may be a slip of this or an earlier inventory. If the logins have used IPv6 or
+    another interface, only `static` is left out.
+    """
+    proved = [one for one in addresses if any(_is_inside(host, [one]) for host in reached)]
+    return proved or [one for one in addresses if one != static] or addresses
 
 
 def _host(address: str) -> str:

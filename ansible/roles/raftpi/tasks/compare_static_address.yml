@@ -20,31 +20,48 @@
   ansible.builtin.set_fact:
     raftpi_removable_addresses: "{{ raftpi_own_interface | raftpi_removable_addresses(raftpi_static_address, raftpi_addresses_in_use) }}"
 
-# A new connection with the owner's settings for this host, and with its known host key.
-- name: Log in to the board, at its static address if an old one is to be removed
-  ansible.builtin.shell: cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"
+- name: Ask which addresses a login uses
   vars:
     ansible_become: false
-    ansible_control_path: "{{ 'none' if raftpi_removable_addresses else hostvars[inventory_hostname].ansible_control_path | default('') }}"
-    # After find_usable_address.yml has chosen an address, its options apply. It prefers the static one.
-    ansible_ssh_common_args: >-
-      {{ raftpi_static_options if raftpi_removable_addresses else '' }}
-      {{ hostvars[inventory_hostname].ansible_ssh_common_args | default(lookup('ansible.builtin.env', 'ANSIBLE_SSH_COMMON_ARGS')) }}
-    raftpi_static_options: -o ControlPath=none -o HostName={{ raftpi_static_address | split('/') | first }} -o HostKeyAlias={{ raftpi_known_host }}
-    raftpi_ssh_host: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
-    raftpi_ssh_port: "{{ hostvars[inventory_hostname].ansible_port | default(22) }}"
-    raftpi_known_host: "{{ raftpi_ssh_host if raftpi_ssh_port | int == 22 else '[%s]:%s' | format(raftpi_ssh_host, raftpi_ssh_port) }}"
-  register: raftpi_static_login
-  changed_when: false
-  failed_when: false
-  ignore_unreachable: true
+    raftpi_login_command: cat /proc/sys/kernel/random/boot_id; echo "$SSH_CONNECTION"
   check_mode: false
+  ignore_unreachable: true
+  block:
+    - name: Log in to the board
+      ansible.builtin.shell: "{{ raftpi_login_command }}" # noqa: command-instead-of-shell
+      register: raftpi_usual_login
+      changed_when: false
+      failed_when: false
+
+    # A fact, because the next task changes the variable from which they are read.
+    - name: Read the owner's options for SSH
+      ansible.builtin.set_fact:
+        _raftpi_ssh_options: >-
+          {{ ansible_ssh_common_args | default(lookup('ansible.builtin.config', 'ssh_common_args', plugin_type='connection', plugin_name='ssh')) }}
+
+    # A new connection with the owner's settings for this host, and with its known host key.
+    - name: Log in at the static address
+      ansible.builtin.shell: "{{ raftpi_login_command }}" # noqa: command-instead-of-shell
+      vars:
+        ansible_control_path: none
+        # After find_usable_address.yml has chosen an address, its options apply. It prefers the static one.
+        ansible_ssh_common_args: >-
+          -o ControlPath=none -o HostName={{ raftpi_static_address | split('/') | first }} -o HostKeyAlias={{ raftpi_known_host }}
+          {{ _raftpi_ssh_options }}
+        raftpi_ssh_host: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
+        raftpi_ssh_port: "{{ hostvars[inventory_hostname].ansible_port | default(22) }}"
+        raftpi_known_host: "{{ raftpi_ssh_host if raftpi_ssh_port | int == 22 else '[%s]:%s' | format(raftpi_ssh_host, raftpi_ssh_port) }}"
+      register: raftpi_static_login
+      changed_when: false
+      failed_when: false
+      when: raftpi_removable_addresses != []
 
 - name: Determine what may be changed now
   ansible.builtin.set_fact:
     raftpi_address_plan: >-
       {{ raftpi_own_interface | raftpi_address_plan(raftpi_survey, name=inventory_hostname, static=raftpi_static_address,
-      gateway=raftpi_gateway | default('', true), removable=raftpi_removable_addresses, login=raftpi_static_login.stdout | default('')) }}
+      gateway=raftpi_gateway | default('', true), removable=raftpi_removable_addresses,
+      logins=[raftpi_usual_login.stdout | default(''), raftpi_static_login.stdout | default('')]) }}
 
 - name: Determine the new settings
   ansible.builtin.set_fact:

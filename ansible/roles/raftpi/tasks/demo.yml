@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 # Such a board stays connected without its cable.
 - name: Find the boards that use Wi-Fi
   ansible.builtin.shell: grep -qsx up /sys/class/net/*/wireless/../operstate

@@ -20,6 +20,7 @@
     - name: Use another address of the name
       ansible.builtin.set_fact:
         ansible_ssh_common_args: >-
-          {{ ansible_ssh_common_args | default(lookup('ansible.builtin.env', 'ANSIBLE_SSH_COMMON_ARGS')) }} -o HostName={{ _raftpi_usable_address }}
+          {{ ansible_ssh_common_args | default(lookup('ansible.builtin.config', 'ssh_common_args', plugin_type='connection', plugin_name='ssh')) }}
+          -o HostName={{ _raftpi_usable_address }}
           -o HostKeyAlias={{ raftpi_ssh_host if raftpi_ssh_port | int == 22 else '[%s]:%s' | format(raftpi_ssh_host, raftpi_ssh_port) }}
       when: _raftpi_usable_address != ""

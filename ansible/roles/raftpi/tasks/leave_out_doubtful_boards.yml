@@ -19,9 +19,10 @@
 
 - name: Check that a board is left
   ansible.builtin.assert:
-    that: ansible_play_hosts | difference(raftpi_doubtful_hosts) != []
+    that: raftpi_cards | list | difference(raftpi_doubtful_hosts) != []
     fail_msg: No board is left that could remove {{ raftpi_board }}. Correct the inventory, and run this again
     quiet: true
+  when: raftpi_doubtful_hosts != []
   run_once: true
 
 - name: Leave out the boards that count as off

@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Start raftpi
   ansible.builtin.systemd_service:
     name: raftpi

@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Get the status from every board
   ansible.builtin.command: /usr/local/bin/raftpi status --timeout {{ raftpi_status_timeout_s }}
   register: raftpi_status_table

@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 # A leader transfers leadership first. The LED service and the strip continue, and show red while
 # raftpi is stopped.
 - name: Stop raftpi

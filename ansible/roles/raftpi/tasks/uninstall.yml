@@ -1,4 +1,7 @@
 ---
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: find_usable_address.yml
+
 - name: Check the variable raftpi_board
   ansible.builtin.assert:
     that: raftpi_board == 'all' or raftpi_members | raftpi_find_board(raftpi_board) != {}
