@@ -142,6 +142,14 @@ def test_a_connection_without_a_handshake_fails_after_a_time_limit(
         listener.close()
 
 
+def test_a_failure_while_the_program_did_not_look_is_late(connections):
+    with plain.create_server(("127.0.0.1", 0)) as listener:
+        endpoint = f"tcp://127.0.0.1:{listener.getsockname()[1]}"
+        connections.send(endpoint, 1, b"x", 0)
+        assert connections.poll(0, 0) == []
+        assert connections.poll(0, 60_000_000) == [EndpointLost(endpoint=endpoint, is_late=True)]
+
+
 def test_an_endpoint_that_zeromq_rejects_is_reported_as_lost(connections: NodeConnections) -> None:
     assert not connections.send("nonsense", 1, b"x", 0)
     assert connections.poll(0, 0) == [EndpointLost(endpoint="nonsense")]
