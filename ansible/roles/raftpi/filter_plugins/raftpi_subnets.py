@@ -75,7 +75,7 @@ def address_plan(
     computer = connections[-1].computer if connections else ""
     reached = [one.board for one in connections]
     is_reached = _host(static) in reached
-    present = _of_present_subnets(found["addresses"], static, reached)
+    present = _proved_addresses(found["addresses"], static, reached)
     router = gateway or found["ipv4.gateway"]
     # The answers to this computer may still use the route of an old address.
     needs_old_route = _is_inside(computer, found["addresses"]) and _is_outside(computer, [static])
@@ -125,13 +125,13 @@ def _connections(logins: Iterable[str], boot_id: str, static: str) -> list[_Conn
     return connections
 
 
-def _of_present_subnets(addresses: list[str], static: str, reached: Collection[str]) -> list[str]:
-    """Return the addresses in whose subnet the board was reached.
+def _proved_addresses(addresses: list[str], static: str, reached: Collection[str]) -> list[str]:
+    """Return the addresses at which the board was reached.
 
     Any other one may be a slip of this or an earlier inventory. If the logins have used IPv6 or
     another interface, only `static` is left out.
     """
-    proved = [one for one in addresses if any(_is_inside(host, [one]) for host in reached)]
+    proved = [one for one in addresses if _host(one) in reached]
     return proved or [one for one in addresses if one != static] or addresses
 
 
