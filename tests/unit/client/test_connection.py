@@ -150,6 +150,15 @@ def test_a_failure_while_the_program_did_not_look_is_late(connections):
         assert connections.poll(0, 60_000_000) == [EndpointLost(endpoint=endpoint, is_late=True)]
 
 
+def test_so_is_the_end_of_a_connection_that_has_sent(connections, router):
+    endpoint = endpoint_of(router)
+    send(connections, endpoint, 1, b"x")
+    router.close(linger=0)
+    # Each poll comes a minute after the one before.
+    polls = (connections.poll(10, minute * 60_000_000) for minute in range(1, 1000))
+    assert next(filter(None, polls)) == [EndpointLost(endpoint=endpoint, is_late=True)]
+
+
 def test_an_endpoint_that_zeromq_rejects_is_reported_as_lost(connections: NodeConnections) -> None:
     assert not connections.send("nonsense", 1, b"x", 0)
     assert connections.poll(0, 0) == [EndpointLost(endpoint="nonsense")]
