@@ -45,6 +45,7 @@ def _apply(session: Session) -> bool:
     if not had_inventory:
         new_inventory.create(session)
     boards = session.log_in([paths.INVENTORY])
+    inventory.check_ids(boards)
     new = inventory.probe_hosts(new_hosts.unlisted(request.targets, boards))
     if had_inventory and request.targets:
         # A board that is off gets its own advice below.
@@ -109,7 +110,8 @@ def _play_partial(
     _, removed = access.changes(states)
     if removed and session.request.can_agree:
         session.request.confirm("Go on?")
-    states = _play(session, states, ["partial"], ["--limit", ",".join(hosts)])
+    options = [*cards.options(session.contradictions), "--limit", ",".join(hosts)]
+    states = _play(session, states, ["partial"], options)
     _report(session, states, plan.left_after_partial(states, off))
 
 

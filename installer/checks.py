@@ -128,7 +128,8 @@ def _system_problems(board: Board, now_s: float) -> Iterator[Problem]:
 
 def _name_problems(board: Board, reached: Sequence[Board]) -> Iterator[Problem]:
     first = next(one for one in reached if one.facts["boot_id"] == board.facts["boot_id"])
-    if first is not board:
+    # The SD card of an installed board says which entry is wrong, see cards.py.
+    if first is not board and not (board.is_installed and board.id and first.id):
         yield (
             f"it is the same board as {first.host}.",
             "Name each board once, and give each SD card its own host name.",

@@ -66,6 +66,16 @@ def read() -> str:
     return paths.INVENTORY.read_bytes().decode(errors="surrogateescape")
 
 
+def check_ids(boards: Sequence[Board]) -> None:
+    """Raise UsageError if a board has no id. The plan would take a member for a new board."""
+    if names := [one.name for one in boards if not one.id]:
+        raise UsageError(
+            f"{paths.INVENTORY} has no number as raftpi_id of {', '.join(names)}. No board was "
+            "changed.\nA member needs the id that `raftpi member list` shows, and a new board an "
+            "unused one."
+        )
+
+
 def check_syntax() -> None:
     """Raise UsageError if it is no valid YAML. Ansible would add the errors of other formats."""
     try:

@@ -92,7 +92,8 @@ class Ansible:
         recap = results.get("recap", {})
         if code and recap.get("full"):
             raise UsageError(
-                f"Not finished on {', '.join(recap['full'])}, because the SD card is full.\n"
+                f"The SD card is full on {', '.join(recap['full'])}, so the other boards may lack "
+                "changes too.\n"
                 "Free some space there, for example with `sudo apt-get clean`, and run the same "
                 "command again."
             )

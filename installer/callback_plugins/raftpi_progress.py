@@ -9,6 +9,7 @@ RAFTPI_RESULTS it leaves the files `report` and `recap`, and of the tasks that w
 import gc
 import json
 import os
+import shlex
 import sys
 from pathlib import Path
 from typing import Any
@@ -136,9 +137,16 @@ def _reasons(result: dict[str, Any]) -> list[str]:
     items = [one for one in result.get("results", []) if isinstance(one, dict)]
     failed = [result, *(item for item in items if item.get("failed") or item.get("rc"))]
     return [
-        "\n".join(_indented(one[field]) for field in FAILURE_FIELDS if one.get(field))
+        "\n".join(_field(one, field) for field in FAILURE_FIELDS if one.get(field))
         for one in failed
     ]
+
+
+def _field(result: dict[str, Any], name: str) -> str:
+    value = result[name]
+    if name == "cmd" and isinstance(value, list):
+        value = shlex.join(map(str, value))
+    return _indented(value)
 
 
 def _leave(name: str, text: str) -> None:

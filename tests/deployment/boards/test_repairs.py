@@ -134,7 +134,7 @@ def a_full_card(household):
     THIRD.attempt("sh", "-c", f"fallocate -l {SIZE_BYTES} /filler; head -c 50M /dev/zero >>/filler")
     printed = household.laptop.run("make boards", fails=True)
     filler.unlink()
-    assert "Not finished on pi13, because the SD card is full" in printed, printed
+    assert "The SD card is full on pi13" in printed, printed
     assert "cannot be reached" not in printed
 
 

@@ -187,6 +187,23 @@ def test_access_is_taken_away_beside_exchanged_ids(household):
     assert_is_healthy_after_a_boot(household)
 
 
+def test_access_is_taken_away_beside_a_doubled_id(household):
+    laptop, before = household.laptop, inventory_of(household).read_text()
+    tokens = "--file ansible/web-tokens.toml"
+    laptop.run(f"{RAFTPI} web-token dora {tokens}; make boards")
+    laptop.run(f"{RAFTPI} web-token dora --remove {tokens}")
+    edit_inventory(household, "raftpi_id: 3", "raftpi_id: 1")
+    with no_board_changes([THIRD]):
+        printed = laptop.run("make boards YES=1", fails=True)
+        removal = laptop.run("make boards-remove raftpi_board=pi13 ARGS=--check")
+    inventory_of(household).write_text(before)
+    assert_names(printed, "count as off: pi13", "`raftpi_id` of pi13 back to 3")
+    assert_names(removal, "pi13 would be removed")
+    for board in (FIRST, SECOND):
+        assert "dora" not in board.path("/etc/raftpi/web-tokens.toml").read_text()
+    laptop.run("make boards YES=1")
+
+
 def test_a_removal_without_a_board_beyond_doubt_advises_no_recovery(household):
     before = inventory_of(household).read_text()
     edit_inventory(household, "raftpi_id: ([12])", lambda found: f"raftpi_id: {3 - int(found[1])}")

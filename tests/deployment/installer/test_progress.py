@@ -75,6 +75,14 @@ def test_a_repair_and_a_refusal_are_no_failures_of_the_first_board(play):
 
 @pytest.mark.slow
 @pytest.mark.limit_s(600)
+def test_a_failed_command_is_one_line(play):
+    task = {"name": "Look", "ansible.builtin.command": "false 'two words'"}
+    shown, _ = play(command("Start", "true"), task)
+    assert "\n    false 'two words'\n" in shown
+
+
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
 def test_a_full_card_is_told_from_other_failures(play, tmp_path):
     reason = "{{ 'No space left on device' if inventory_hostname == 'pi3' else 'other' }}"
     shown, _ = play(command("Look", "true"), command("Write", f"echo {reason}; exit 1"))

@@ -8,4 +8,7 @@
 - name: Compare the SD cards with the inventory
   ansible.builtin.set_fact:
     raftpi_cards: "{{ groups['raftpi'] | raftpi_cards(hostvars) }}"
-    raftpi_contradictions: "{{ raftpi_members | raftpi_contradictions(groups['raftpi'] | raftpi_cards(hostvars)) }}"
+    raftpi_contradictions: "{{ raftpi_unchecked_members | raftpi_contradictions(groups['raftpi'] | raftpi_cards(hostvars)) }}"
+  vars:
+    # If a value is doubled, the cards say which entry is wrong.
+    raftpi_unchecked_members: "{{ groups['raftpi'] | raftpi_members(hostvars, groups['raftpi']) }}"

@@ -101,7 +101,7 @@
             It has its old release and settings again, and now: {{ (raftpi_status.stdout | raftpi_health(raftpi_own_member.id)).state }}.
             The boards after it were not changed.
           - >-
-            To go on, repair the cause and run the playbook again. To go back on all boards, run it with the old release:
-            make boards raftpi_wheel=FILE
+            To go on, repair the cause and run the playbook again.
+            {{ 'To go back on all boards, run it with the old release: make boards raftpi_wheel=FILE' if raftpi_survey.current != raftpi_release else '' }}
       vars:
         raftpi_failure_reason: "{{ ansible_failed_result.msg | default('see the journal') }}"
