@@ -39,7 +39,10 @@ class Line(NamedTuple):
 PUT = Line("one write", "put")
 READ = Line("one linearizable read", "read")
 BOARD = on_a_board.PROFILE
-BOARD_READ = Line(READ.title, "get", profile=BOARD)
+SLOW_BOARD = on_a_board.profile_of(1)
+SLOWER_BOARD = on_a_board.profile_of(0.4)
+BOARD_PROFILES = (BOARD, SLOW_BOARD, SLOWER_BOARD)
+AT_SLOWER_CORES = "the same with cores of 0.4 times that speed"
 AT_LOSS = f"99th percentile at {on_a_board.LOSS * 100:g} % loss"
 PUTS_16 = Line("writes per second, 16 clients", "puts16")
 PUTS_500 = Line("writes per second, 500 clients", "puts500")
@@ -53,17 +56,23 @@ MEMORY = Line(f"memory of a node after {MEMORY_PUT_COUNT:,} writes", "memory")
 IDLE = Line("idle use of one core, with raftpi's LED service", "idle")
 TABLES = {
     "headline": (
-        Line("one write on a follower's board, simulated Wi-Fi", PUT.row, profile=BOARD),
-        PUT._replace(title="the same beside the leader, without a network"),
-        BOARD_READ._replace(title="one linearizable read on a follower's board, simulated Wi-Fi"),
-        READ._replace(title="the same beside the leader, without a network"),
+        Line("one write on a Zero 2 W, simulated", "put", profile=SLOW_BOARD),
+        Line(AT_SLOWER_CORES, "put", profile=SLOWER_BOARD),
+        PUT._replace(title="one write beside the leader, without a network"),
+        Line("one linearizable read on a Zero 2 W, simulated", "get", profile=SLOW_BOARD),
+        Line(AT_SLOWER_CORES, "get", profile=SLOWER_BOARD),
+        READ._replace(title="one linearizable read beside the leader, without a network"),
         PUTS_16._replace(title=f"{PUTS_16.title}, without a network"),
         SILENT_WIFI._replace(title="failover, leader silent, both with 1.5 s, as for Wi-Fi"),
         SILENT_EQUAL._replace(title="the same with 150 ms, as for cables"),
         MEMORY,
     ),
     "board": (
-        BOARD_READ,
+        Line("**With slow cores:** one linearizable read", "get", profile=SLOW_BOARD),
+        Line(AT_SLOWER_CORES, "get", profile=SLOWER_BOARD),
+        PUT._replace(profile=SLOW_BOARD),
+        Line(AT_SLOWER_CORES, "put", profile=SLOWER_BOARD),
+        Line("**At full speed:** one linearizable read", "get", profile=BOARD),
         Line("`update`: a read and a conditional write", "update", profile=BOARD),
         PUT._replace(profile=BOARD),
         Line("get a lock and release it", "lock", profile=BOARD),
@@ -136,7 +145,7 @@ def table(found: results.Results, lines: Sequence[Line]) -> list[str]:
     """Return a Markdown table of medians, ranges and ratios, and notes on what went wrong."""
     text = ["| | raftpi | etcd | raftpi ÷ etcd |", "|---|---|---|---|"]
     for line in lines:
-        unit = "ms" if line.profile == BOARD else UNITS.get(line.figure, ROWS[line.row].unit)
+        unit = _unit(line)
         ours, theirs = (found[line.profile][line.row][s].get(line.figure, []) for s in SYSTEMS)
         text.append(
             f"| {line.title} | {_cell(ours, unit)} | {_cell(theirs, unit)} "
@@ -176,9 +185,15 @@ def updated(page: Path) -> str:
     return text
 
 
+def _unit(line: Line) -> str:
+    if line.profile in BOARD_PROFILES:
+        return "ms"
+    return UNITS.get(line.figure, ROWS[line.row].unit)
+
+
 def _round_count(found: results.Results, line: Line) -> int:
     """Rounds that failed count too: they have a note of their own."""
-    repeat_count = 1 if line.profile == BOARD else ROWS[line.row].repeat_count
+    repeat_count = 1 if line.profile in BOARD_PROFILES else ROWS[line.row].repeat_count
     return min(
         len(x.get("value", [])) // repeat_count + len(x.get("failures", []))
         for x in found[line.profile][line.row].values()

@@ -35,7 +35,10 @@ def test_the_pages_show_every_row_that_is_measured() -> None:
     names = [x[2] for page in report.PAGES for x in report.MARKED.finditer(page.read_text())]
     shown = {(line.profile, line.row) for name in names for line in report.TABLES.get(name, ())}
     compared = {(name, row) for name, profile in PROFILES.items() for row in profile.rows}
-    assert shown == compared | {(on_a_board.PROFILE, row) for row in on_a_board.ROWS}
+    on_boards = {(on_a_board.PROFILE, row) for row in on_a_board.ROWS}
+    stored = {(name, row) for name, rows in results.read()["results"].items() for row in rows}
+    assert shown == stored
+    assert shown >= compared | on_boards
 
 
 def test_a_table_has_medians_ranges_ratios_elections_and_failures() -> None:
