@@ -82,7 +82,8 @@ TCP_THIN_LINEAR_TIMEOUTS = 16
 
 # Plain numbers, because calculating with pyzmq's enums is slow.
 NO_WAIT = int(zmq.DONTWAIT)
-_POLLIN = int(zmq.POLLIN)
+POLLIN = int(zmq.POLLIN)
+POLLOUT = int(zmq.POLLOUT)
 
 # The owner and the group of a Unix socket may connect.
 LOCAL_MODE = 0o660
@@ -96,7 +97,7 @@ class AddressNotReady(StorageFailure):
 
 def is_readable(socket: Socket) -> bool:
     """Return whether a message has arrived. A recv that fails takes five times as long."""
-    return int(socket.getsockopt(zmq.EVENTS)) & _POLLIN != 0
+    return int(socket.getsockopt(zmq.EVENTS)) & POLLIN != 0
 
 
 def plain_send(socket: Socket) -> Callable[[bytes, int], object]:
