@@ -8,6 +8,7 @@ needs the packages mosquitto and mosquitto-clients.
 """
 
 import argparse
+import shutil
 import statistics
 import sys
 import tempfile
@@ -18,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench import processes
-from bench.systemd_boards import LINKS, Boards, Machine
+from bench.systemd_boards import LINKS, PATH, Boards, Machine
 from bench.systems.cluster import NODES, OWN_TREE, Settings
 from bench.systems.etcd import Etcd
 from bench.wifi import address
@@ -244,6 +245,8 @@ def main() -> None:
     add("--leaders", nargs="+", type=int, choices=ROLES, default=list(ROLES), help="1 holds all")
     add("--seconds", type=float, default=90, help="the time for each timing and leader")
     options = parser.parse_args()
+    if not all(shutil.which(name, path=PATH) for name in ("mosquitto", "mosquitto_pub")):
+        sys.exit("The broker is missing. Run: apt-get install mosquitto mosquitto-clients")
     figures = ["processor, s per hour", "wake-ups per s", "packets per s", "memory, MB"]
     titles = ["timing", "board", "node", "part", "beside", *figures]
     print(f"| {' | '.join(titles)} |")
