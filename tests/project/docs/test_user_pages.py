@@ -74,8 +74,9 @@ READERS_PATHS = {
     "/etc/raftpi/web.key",
     "/var/lib/raftpi-backup/raftpi-20261222T035932Z.jsonl.gz",
 }
-# Of Ansible, podman, Helm and pytest.
+# Of Ansible, podman, Helm, pytest and the benchmarks.
 OTHER_OPTIONS = {
+    "--all-links",
     "--ask-become-pass",
     "--diff",
     "--enable-threads",
