@@ -67,6 +67,7 @@ LEFT_OUT = (
     *(f"one_board/report/{name}.py" for name in ("comparison", "job_problems", "problems")),
     *(f"system/{name}.py" for name in ("certificate", "json_log", "mounts", "shell_command")),
     *(f"system/{name}.py" for name in ("damage_record", "permissions", "systemctl", "voltage")),
+    *(f"client/io/{name}.py" for name in ("attempts", "connection")),
     *(f"client/tools/{name}.py" for name in ("cluster_monitor", "comparison", "member_steps")),
     *(f"transport/{name}.py" for name in ("connection_limit", "key_rotation", "rights_file")),
 )
@@ -84,22 +85,27 @@ UNUSED_LIBRARY = (
     *("pickletools.", "profile.", "pstats.", "pydoc.", "timeit.", "trace.", "unittest/"),
     *("anyio/pytest_plugin.", "cProfile.", "py_compile.", "pyclbr.", "pyodide/console."),
     *("rlcompleter.", "starlette/testclient.", "symtable.", "tabnanny.", "zipapp."),
+    *("code.", "pprint.", "runpy.", "tracemalloc."),
+    # Installed packages and how Python was built
+    *("_sysconfigdata", "importlib/metadata/", "importlib/resources/", "sysconfig/"),
+    # Mathematics
+    *("colorsys.", "fractions.", "graphlib.", "statistics."),
     # Command lines and log files
     *("argparse.", "asyncio/__main__.", "asyncio/tools.", "filecmp.", "fileinput.", "getopt."),
-    *("getpass.", "gettext.", "logging/config.", "logging/handlers.", "sysconfig/__main__."),
+    *("getpass.", "gettext.", "logging/config.", "logging/handlers."),
     # Other event loops
     *("anyio/_backends/_trio.", "asyncio/proactor_events.", "asyncio/windows_", "sched."),
     # Processes and networks, which a page does not have
     *("concurrent/interpreters/", "ctypes/", "ftplib.", "http/cookiejar.", "http/server."),
     *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
-    "concurrent/futures/process.",
-    *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
+    *("concurrent/futures/process.", "multiprocessing/", "pty."),
     *(f"starlette/{name}." for name in ("config", "schemas", "templating")),
     *(f"starlette/middleware/{name}." for name in ("sessions", "wsgi")),
     # Formats
     *("configparser.", "email/_header_value_parser.", "email/headerregistry.", "email/mime/"),
     *("mailbox.", "plistlib.", "sqlite3/", "tarfile.", "wave.", "xml/", "zoneinfo/"),
     *("_markupbase.", "email/contentmanager.", "email/generator.", "email/policy.", "html/parser."),
+    *("_compat_pickle.", "csv.", "netrc.", "pickle.", "shelve."),
     # Code pages, except cp437, which zipimport needs
     *(f"encodings/{name}" for name in ("cp1", "cp7", "cp8", "cp9", "iso", "koi8", "mac")),
     *(f"encodings/{name}" for name in ("cp0", "cp2", "cp42", "cp5", "hp", "kz", "pa", "pt", "tis")),

@@ -21,7 +21,10 @@ MEMORY_BYTES = 300_000_000
 def test_a_first_visit_stays_within_its_size(
     visit: Callable[..., Visitor], server: StaticServer
 ) -> None:
-    expect_leader(visit().page)
+    page = visit().page
+    expect_leader(page)
+    # The service worker loads the remaining files, for visits without a network.
+    page.evaluate("async () => { await navigator.serviceWorker.ready; }")
     assert 0 < server.sent_bytes < FIRST_LOAD_BYTES
 
 
