@@ -24,7 +24,7 @@ def test_a_first_visit_stays_within_its_size(
     page = visit().page
     expect_leader(page)
     # The service worker loads the remaining files, for visits without a network.
-    page.evaluate("async () => { await navigator.serviceWorker.ready; }")
+    page.wait_for_function("() => navigator.serviceWorker.controller !== null")
     assert 0 < server.sent_bytes < FIRST_LOAD_BYTES
 
 
