@@ -98,14 +98,17 @@ UNUSED_LIBRARY = (
     # Processes and networks, which a page does not have
     *("concurrent/interpreters/", "ctypes/", "ftplib.", "http/cookiejar.", "http/server."),
     *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
-    *("concurrent/futures/process.", "multiprocessing/", "pty."),
+    *("concurrent/futures/process.", "pty."),
+    # The whole simulator, which a test runs in the page, imports multiprocessing itself.
+    *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
+    *(f"multiprocessing/{name}" for name in ("dummy", "heap", "queues", "spawn", "sync", "util")),
     *(f"starlette/{name}." for name in ("config", "schemas", "templating")),
     *(f"starlette/middleware/{name}." for name in ("sessions", "wsgi")),
     # Formats
     *("configparser.", "email/_header_value_parser.", "email/headerregistry.", "email/mime/"),
     *("mailbox.", "plistlib.", "sqlite3/", "tarfile.", "wave.", "xml/", "zoneinfo/"),
     *("_markupbase.", "email/contentmanager.", "email/generator.", "email/policy.", "html/parser."),
-    *("_compat_pickle.", "csv.", "netrc.", "pickle.", "shelve."),
+    *("csv.", "netrc.", "shelve."),
     # Code pages, except cp437, which zipimport needs
     *(f"encodings/{name}" for name in ("cp1", "cp7", "cp8", "cp9", "iso", "koi8", "mac")),
     *(f"encodings/{name}" for name in ("cp0", "cp2", "cp42", "cp5", "hp", "kz", "pa", "pt", "tis")),
