@@ -99,7 +99,7 @@ UNUSED_LIBRARY = (
     *("concurrent/interpreters/", "ctypes/", "ftplib.", "http/cookiejar.", "http/server."),
     *("imaplib.", "poplib.", "smtplib.", "socketserver.", "urllib/r", "wsgiref/", "xmlrpc/"),
     *("concurrent/futures/process.", "pty."),
-    # The whole simulator, which a test runs in the page, imports multiprocessing itself.
+    # The rest of multiprocessing stays: a test runs the whole simulator, which imports it.
     *(f"multiprocessing/{name}" for name in ("conn", "fork", "managers", "po", "res", "shared")),
     *(f"multiprocessing/{name}" for name in ("dummy", "heap", "queues", "spawn", "sync", "util")),
     *(f"starlette/{name}." for name in ("config", "schemas", "templating")),
