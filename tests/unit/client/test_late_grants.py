@@ -1,14 +1,12 @@
-"""A lease whose grant has taken most of its time to live, on virtual time."""
+"""Leases and locks whose request has taken most of their time to live, on virtual time."""
 
 import pytest
 
-from raftpi.client.core import lease_calls
+from raftpi.client.core import key_value_calls, lease_calls
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.coordination import COORDINATION_LEVEL
-from raftpi.transport.client_protocol import RenewRequest
 from raftpi.verification.sim import client_network
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
-from raftpi.verification.sim.client_network import TrafficObserver
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 
@@ -18,26 +16,41 @@ TIMEOUT_US = 20_000_000
 CONNECT_US = 200_000
 
 
-class Renewals(TrafficObserver):
-    def __init__(self):
-        self.count = 0
-        self.on_renewal = lambda: None
-
-    def sent(self, request):
-        if isinstance(request, RenewRequest):
-            self.count += 1
-            self.on_renewal()
-
-
 class Program:
-    """A client of a cluster whose boards are still off. `renewals` are those of `grant` itself."""
+    """A client of a cluster whose boards are still off."""
 
     def __init__(self):
         self.cluster = VirtualCluster(3, 1, start=False, feature_level=COORDINATION_LEVEL)
         self.machine = ClientMachine(self.cluster, DriftingClock(), SeededRandom("late"), loss=0)
         self.machine.start()
         self.leases = RenewedLeases()
-        self.renewals = Renewals()
+        self.caller = VirtualCaller(self.machine)
+        self._due = []
+        self._results = []
+        self.caller.start(self._make_calls())
+        background = VirtualCaller(self.machine)
+        background.start(self._renew(background))
+
+    def _make_calls(self):
+        while True:
+            if self._due:
+                self._results.append((yield from self.caller.call(self._due.pop())))
+            yield from self.caller.sleep(1000)
+
+    def _renew(self, caller):
+        while not self.leases.renewed:
+            yield from caller.sleep(1000)
+        yield from caller.sleep(CONNECT_US)
+        for steps in lease_calls.connected_background_calls(caller, self.leases):
+            yield from caller.call(steps)
+
+    def begin(self, steps):
+        self._due.append(steps)
+
+    def call(self, steps):
+        self.begin(steps)
+        assert self.cluster.run_until(lambda: bool(self._results), 2 * TIMEOUT_US)
+        return self._results.pop()
 
     def start_boards(self):
         for node_id in self.cluster.boards:
@@ -49,79 +62,100 @@ class Program:
         self.machine.link.is_cut_off = True
         self.cluster.scheduler.after(time_us, self.machine.link.repair)
 
-    def grant(self, timeout_us=TIMEOUT_US):
-        caller = VirtualCaller(self.machine, self.renewals)
-        granted = []
+    def lease(self, timeout_us=TIMEOUT_US):
+        return self.call(lease_calls.new_lease(self.caller, self.leases, TTL_US, timeout_us))
 
-        def ask():
-            steps = lease_calls.grant(caller, self.leases, TTL_US, timeout_us)
-            granted.append((yield from caller.call(steps)))
+    def claim(self, timeout_us=TIMEOUT_US, wait_us=None):
+        return self.call(
+            lease_calls.acquire(self.caller, self.leases, b"x", b"", TTL_US, wait_us, timeout_us)
+        )
 
-        caller.start(ask())
-        assert self.cluster.run_until(lambda: bool(granted), 2 * TIMEOUT_US)
-        return granted[0]
+    def lock(self, timeout_us=TIMEOUT_US):
+        return self.claim(timeout_us).lease
+
+    def left_us(self, trust):
+        return trust.left_us(self.machine.local_us())
 
     def keeps(self, trust):
-        """Renew in the background, and return whether the lease outlasts two times to live."""
-        caller = VirtualCaller(self.machine)
-
-        def maintain():
-            yield from caller.sleep(CONNECT_US)
-            for steps in lease_calls.background_calls(caller, self.leases):
-                yield from caller.call(steps)
-
-        caller.start(maintain())
-        self.cluster.run_for_us(2 * TTL_US)
-        return trust.is_trusted(self.machine.local_us())
+        self.cluster.run_for_us(TTL_US)
+        return self.left_us(trust) > 0
 
 
-def test_a_lease_is_kept_whenever_the_first_leader_appears():
+@pytest.mark.parametrize("take", [Program.lease, Program.lock])
+def test_it_is_kept_whenever_the_first_leader_appears(take):
     lost = []
-    for boot_us in range(0, 2 * TTL_US, CONNECT_US // 2):
+    for boot_us in range(TTL_US // 2, TTL_US, CONNECT_US // 4):
         program = Program()
         program.cluster.scheduler.after(boot_us, program.start_boards)
-        if not program.keeps(program.grant()):
+        if not program.keeps(take(program)):
             lost.append(boot_us)
     assert lost == []
 
 
-@pytest.mark.parametrize(("delay_us", "count"), [(0, 0), (600_000, 0), (700_000, 1)])
-def test_a_grant_renews_only_if_a_renewal_is_due(delay_us, count):
-    program = Program()
-    program.be_cut_off(delay_us)
-    assert program.keeps(program.grant())
-    assert program.renewals.count == count
+def test_a_lock_with_the_lease_of_the_last_one_is_kept_whenever_the_leader_returns():
+    lost = []
+    for boot_us in range(1_200_000, 1_800_000, 40_000):
+        program = Program()
+        program.start_boards()
+        claim = program.claim()
+        program.cluster.run_for_us(TTL_US // 3 + 10_000)  # it has just been renewed
+        program.call(lease_calls.release(program.caller, program.leases, claim, TTL_US, TIMEOUT_US))
+        for node_id in program.cluster.boards:
+            program.cluster.crash(node_id)
+        program.cluster.scheduler.after(boot_us, program.start_boards)
+        if not program.keeps(program.lock()):
+            lost.append(boot_us)
+    assert lost == []
 
 
-def test_another_lease_is_taken_if_the_renewal_has_no_answer():
-    program = Program()
-    program.be_cut_off(1_000_000)
-    link = program.machine.link
-
-    def lose_answers():
-        link.is_deaf = True
-        program.cluster.scheduler.after(1_000_000, link.repair)
-
-    program.renewals.on_renewal = lose_answers
-    assert program.keeps(program.grant())
-    assert program.renewals.count >= 1
-
-
-def test_a_renewal_without_an_answer_is_no_timeout_of_the_grant():
+@pytest.mark.parametrize("take", [Program.lease, Program.lock])
+def test_with_enough_trust_the_call_does_not_wait(take):
     program = Program()
     program.be_cut_off(1_000_000)
-    program.renewals.on_renewal = lambda: setattr(program.machine.link, "is_deaf", True)
-    began_us = program.machine.local_us()
-    trust = program.grant(timeout_us=1_200_000)
-    assert program.renewals.count >= 1
-    assert program.machine.local_us() < began_us + 1_100_000
-    assert trust.trusted_until_us == began_us + 1_800_000
+    assert 750_000 < program.left_us(take(program)) < 800_000
+
+
+def test_the_wait_for_a_renewal_causes_no_timeout():
+    program = Program()
+    program.be_cut_off(1_300_000)
+    assert 450_000 < program.left_us(program.lease(timeout_us=1_400_000)) < 500_000
+
+
+def test_a_lock_that_must_not_wait_does_not_wait_for_a_renewal():
+    program = Program()
+    program.be_cut_off(2_200_000)
+    claim = program.claim(timeout_us=4_000_000, wait_us=0)
+    assert claim.token
+    assert program.left_us(claim.lease) < TTL_US // 3
+
+
+def test_a_lease_is_not_renewed_if_the_call_is_cancelled_while_it_waits():
+    program = Program()
+    program.be_cut_off(1_300_000)
+    program.begin(lease_calls.new_lease(program.caller, program.leases, TTL_US, TIMEOUT_US))
+    program.cluster.run_for_us(1_400_000)
+    [trust] = program.leases.renewed.values()
+    program.caller.end()
+    assert not program.leases.renewed
+    assert program.leases.ending == {trust.lease: trust}
+
+
+@pytest.mark.parametrize(
+    ("take", "round_trip_us", "timeout_us"),
+    [(Program.lock, 750_000, 1_600_000), (Program.lease, 800_000, 2_000_000)],
+)
+def test_a_slow_link_needs_no_longer_timeout(take, round_trip_us, timeout_us, monkeypatch):
+    program = Program()
+    program.start_boards()
+    program.lease()
+    monkeypatch.setattr(client_network, "DELAY_US", (round_trip_us // 2, round_trip_us // 2 + 1))
+    program.cluster.run_for_us(3_000_000)
+    assert program.keeps(take(program, timeout_us))
 
 
 def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lease(monkeypatch):
-    monkeypatch.setattr(client_network, "DELAY_US", (500_000, 500_001))
     program = Program()
     program.start_boards()
-    trust = program.grant()
-    assert program.renewals.count >= 1
-    assert trust.is_trusted(program.machine.local_us())
+    program.call(key_value_calls.put(program.caller, b"k", b"v", None, TIMEOUT_US))
+    monkeypatch.setattr(client_network, "DELAY_US", (600_000, 600_001))
+    assert program.left_us(program.lease()) > 0
