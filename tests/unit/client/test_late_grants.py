@@ -103,8 +103,11 @@ def test_a_lock_with_the_lease_of_the_last_one_is_kept_whenever_the_leader_retur
         for node_id in program.cluster.boards:
             program.cluster.crash(node_id)
         program.cluster.scheduler.after(boot_us, program.start_boards)
-        if not program.keeps(program.lock()):
+        trust = program.lock()
+        if not program.keeps(trust):
             lost.append(boot_us)
+        if boot_us < 1_300_000:  # the leader is back in time, so no other lease is needed
+            assert trust is claim.lease
     assert lost == []
 
 
@@ -153,9 +156,29 @@ def test_a_slow_link_needs_no_longer_timeout(take, round_trip_us, timeout_us, mo
     assert program.keeps(take(program, timeout_us))
 
 
-def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lease(monkeypatch):
+@pytest.mark.parametrize("timeout_us", [3_000_000, 3_700_000, 5_000_000, 10_000_000])
+@pytest.mark.parametrize("round_trip_us", [1_200_000, 1_500_000, 1_700_000])
+def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lease(
+    round_trip_us, timeout_us, monkeypatch
+):
+    program = on_a_slow_link(round_trip_us, monkeypatch)
+    began_us = program.machine.local_us()
+    assert program.left_us(program.lease(timeout_us)) > 0
+    assert program.machine.local_us() - began_us < 2 * TTL_US
+
+
+@pytest.mark.parametrize("wait_us", [3_000_000, 3_700_000, 5_000_000, None])
+@pytest.mark.parametrize("round_trip_us", [800_000, 850_000])
+def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lock(
+    round_trip_us, wait_us, monkeypatch
+):
+    program = on_a_slow_link(round_trip_us, monkeypatch)
+    assert program.claim(5_000_000, wait_us).is_held(program.machine.local_us())
+
+
+def on_a_slow_link(round_trip_us, monkeypatch):
     program = Program()
     program.start_boards()
     program.call(key_value_calls.put(program.caller, b"k", b"v", None, TIMEOUT_US))
-    monkeypatch.setattr(client_network, "DELAY_US", (600_000, 600_001))
-    assert program.left_us(program.lease()) > 0
+    monkeypatch.setattr(client_network, "DELAY_US", (round_trip_us // 2, round_trip_us // 2 + 1))
+    return program
