@@ -5,6 +5,7 @@ import pytest
 from raftpi.client.core import key_value_calls, lease_calls
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.coordination import COORDINATION_LEVEL
+from raftpi.errors import Unavailable
 from raftpi.verification.sim import client_network
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -118,10 +119,22 @@ def test_with_enough_trust_the_call_does_not_wait(take):
     assert 750_000 < program.left_us(take(program)) < 800_000
 
 
-def test_the_wait_for_a_renewal_causes_no_timeout():
+@pytest.mark.parametrize("timeout_us", [1_700_000, 3_790_000])
+def test_without_time_to_ask_again_the_call_does_not_wait(timeout_us):
+    program = Program()
+    program.be_cut_off(1_600_000)
+    assert 190_000 < program.left_us(program.lease(timeout_us)) < 200_000
+
+
+def test_closing_the_client_ends_the_wait_at_once():
     program = Program()
     program.be_cut_off(1_300_000)
-    assert 450_000 < program.left_us(program.lease(timeout_us=1_400_000)) < 500_000
+    program.begin(lease_calls.new_lease(program.caller, program.leases, TTL_US, TIMEOUT_US))
+    program.cluster.run_for_us(1_400_000)
+    program.caller.is_closing = lambda: True
+    with pytest.raises(Unavailable, match="the client was closed"):
+        program.cluster.run_for_us(20_000)
+    assert not program.leases.renewed
 
 
 def test_a_lock_that_must_not_wait_does_not_wait_for_a_renewal():
@@ -163,7 +176,8 @@ def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lease(
 ):
     program = on_a_slow_link(round_trip_us, monkeypatch)
     began_us = program.machine.local_us()
-    assert program.left_us(program.lease(timeout_us)) > 0
+    left_us = TTL_US * 9 // 10 - round_trip_us
+    assert program.left_us(program.lease(timeout_us)) == pytest.approx(left_us, abs=10_000)
     assert program.machine.local_us() - began_us < 2 * TTL_US
 
 
@@ -173,7 +187,9 @@ def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lock(
     round_trip_us, wait_us, monkeypatch
 ):
     program = on_a_slow_link(round_trip_us, monkeypatch)
-    assert program.claim(5_000_000, wait_us).is_held(program.machine.local_us())
+    claim = program.claim(5_000_000, wait_us)
+    assert claim.token
+    assert program.left_us(claim.lease) > TTL_US * 9 // 10 - 2 * round_trip_us - 10_000
 
 
 def on_a_slow_link(round_trip_us, monkeypatch):
