@@ -187,9 +187,11 @@ def test_a_link_that_is_too_slow_for_renewals_still_gets_a_lock(
     round_trip_us, wait_us, monkeypatch
 ):
     program = on_a_slow_link(round_trip_us, monkeypatch)
+    began_us = program.machine.local_us()
     claim = program.claim(5_000_000, wait_us)
     assert claim.token
     assert program.left_us(claim.lease) > TTL_US * 9 // 10 - 2 * round_trip_us - 10_000
+    assert program.machine.local_us() - began_us < 2 * TTL_US
 
 
 def on_a_slow_link(round_trip_us, monkeypatch):
