@@ -15,5 +15,4 @@ how to use it.
 - `walks.py`         random walks through clusters that are too large for that; see `features.py`
 - `shorten.py`       removes the steps from a path that the fault does not need
 - `recording.py`     a path as text or as a recording, with the sentences of `descriptions.py`
-- `first_release.py` how a leader of 0.1.0 with feature level 1 differs, for upgrades
 """

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from raftpi.raft.events import DiskCapacity
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
-from raftpi.verification.search import first_release
 from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules, open_read_ids
 
 # The reads that wait at one replica: one for an answer under way, and a later one that must not
@@ -17,16 +16,8 @@ from raftpi.verification.search.replica import NOW_US, Action, Replica, Rules, o
 OPEN_READ_LIMIT_COUNT = 2
 
 # A write ends, a received snapshot is installed, a disk has free space or is fast again, and time
-# passes. Only leaders of 0.1.0 with feature level 1 do the last two.
-AUTOMATIC = (
-    "written",
-    "install",
-    "space",
-    "fast",
-    "later",
-    "leave joint configuration",
-    "vote ahead",
-)
+# passes.
+AUTOMATIC = ("written", "install", "space", "fast", "later")
 
 INTERVENTIONS = (
     "restart",
@@ -77,7 +68,7 @@ def possible_actions(replica: Replica, ids: Sequence[int], rules: Rules) -> Iter
     if state.leader_id != 0 and len(open_read_ids(state)) < OPEN_READ_LIMIT_COUNT:
         yield ("read",)
     if state.role is Role.LEADER:
-        yield from _leader_actions(replica, ids)
+        yield from _leader_actions(state, ids)
     else:
         yield from _non_leader_actions(state, rules)
 
@@ -93,8 +84,7 @@ def _non_leader_actions(state: ReplicaState, rules: Rules) -> Iterator[Action]:
         yield ("read overdue",)
 
 
-def _leader_actions(replica: Replica, ids: Sequence[int]) -> Iterator[Action]:
-    state = replica.state
+def _leader_actions(state: ReplicaState, ids: Sequence[int]) -> Iterator[Action]:
     configuration = state.cluster
     yield ("heartbeat",)
     yield ("no quorum",)
@@ -115,8 +105,3 @@ def _leader_actions(replica: Replica, ids: Sequence[int]) -> Iterator[Action]:
         for old in configuration.voters():
             if old != state.replica_id:
                 yield ("replace", new, old)
-    if replica.is_first_release:
-        if first_release.may_leave_joint_configuration(state):
-            yield ("leave joint configuration",)
-        if first_release.may_vote_ahead(state):
-            yield ("vote ahead",)

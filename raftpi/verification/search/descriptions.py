@@ -34,8 +34,6 @@ WORDS = {
     "remove": "is asked to remove pi{}",
     "replace": "is asked to add pi{} in the place of pi{}",
     "later": "half a minimum election timeout passes",
-    "leave joint configuration": "goes on with the change of the membership, as an old release",
-    "vote ahead": "votes for its successor without being asked, as an old release",
 }
 
 

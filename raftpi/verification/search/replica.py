@@ -37,7 +37,7 @@ from raftpi.raft.messages import Message, RequestPreVote, RequestVote
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Batch, ReadReady, Role
 from raftpi.raft.state import NO_PROBE, Limits, ProgressState, ReplicaState
-from raftpi.verification.search import checks, first_release
+from raftpi.verification.search import checks
 from raftpi.verification.search.disk_contents import DiskContents
 
 NOW_US = 1_000_000_000
@@ -70,7 +70,6 @@ class Replica:
     - `before`: the disk before its last write, which can return if that write is damaged.
     - `copy`: an older copy of the disk, which can be put back.
     - `start_count`: the number of starts, where that makes a difference.
-    - `is_first_release`: the replica runs 0.1.0 with feature level 1, see `first_release.py`.
     """
 
     driver: Driver
@@ -80,7 +79,6 @@ class Replica:
     before: DiskContents | None = None
     copy: DiskContents | None = None
     start_count: int = 1
-    is_first_release: bool = False
 
     @property
     def state(self) -> ReplicaState:
@@ -104,7 +102,6 @@ class Replica:
             self.before,
             self.copy,
             self.start_count,
-            self.is_first_release,
         )
 
 
@@ -141,7 +138,6 @@ class ReplicaStep:
         self._writing = old.writing
         self._received = old.received
         self._start_count = old.start_count
-        self._is_first_release = old.is_first_release
 
     @property
     def replica(self) -> Replica:
@@ -154,7 +150,6 @@ class ReplicaStep:
             before=self._before,
             copy=self._copy,
             start_count=self._start_count,
-            is_first_release=self._is_first_release,
         )
 
     def deliver(self, message: Message) -> None:
@@ -201,12 +196,6 @@ class ReplicaStep:
             self._state.reads.request_sent_us = LONG_AGO_US
         elif kind == "later":
             _advance_time(self._state)
-        elif kind == "vote ahead":
-            first_release.vote_ahead(self._state)
-            self._step(Writing(self._state.disk.writing_since_us))
-        elif kind == "leave joint configuration":
-            first_release.leave_joint_configuration(self._state)
-            self._step(Writing(self._state.disk.writing_since_us))
         else:
             self._step(self._event_of(str(kind), numbers))
 
@@ -311,7 +300,6 @@ class ReplicaStep:
     def _start(self) -> None:
         self._writing = ()
         self._received = ()
-        self._is_first_release = False
         if self._rules.counts_starts:
             self._start_count += 1
         self._driver = Driver(

@@ -300,11 +300,6 @@ SCENARIOS: dict[str, Scenario] = {
         start=joint,
         setting=Setting(others=(4,), interventions=ELECTION, lost=HEARTBEATS),
     ),
-    "upgrade": Scenario(
-        description="pi4 takes the place of pi3 while pi1 (0.1.0, level 1) transfers leadership",
-        start=joint,
-        setting=Setting(others=(4,), interventions=TRANSFER, lost=HEARTBEATS, first_release=(1,)),
-    ),
     "growth": Scenario(
         description="three voters have become four, and become five",
         start=four,
@@ -516,17 +511,6 @@ SCENARIOS: dict[str, Scenario] = {
         description="pi4 is asked for in the place of a voter, and leadership is transferred",
         start=elected,
         setting=Setting(others=(4,), interventions={"replace": 1, "transfer": 1}, lost=HEARTBEATS),
-        size=Size.LARGE,
-    ),
-    "upgrade-replacement": Scenario(
-        description="the same, while pi1 runs 0.1.0 with feature level 1",
-        start=elected,
-        setting=Setting(
-            others=(4,),
-            interventions={"replace": 1, "transfer": 1},
-            lost=HEARTBEATS,
-            first_release=(1,),
-        ),
         size=Size.LARGE,
     ),
     "snapshot-elections": Scenario(

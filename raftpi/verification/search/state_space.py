@@ -58,7 +58,6 @@ class Setting:
     - `others`: replicas that are not members at the start.
     - `interventions`: how often each kind can happen; `total`: how often all together, or 0.
     - `lost`: the types of messages that never arrive.
-    - `first_release`: the replicas that run 0.1.0 with feature level 1 until their next start.
     """
 
     voters: tuple[int, ...] = (1, 2, 3)
@@ -68,7 +67,6 @@ class Setting:
     rules: Rules = field(default_factory=Rules)
     lost: tuple[type, ...] = ()
     lease_reads: bool = False
-    first_release: tuple[int, ...] = ()
     # With False, no message is dropped, except notices of a newer term.
     forgets_messages: bool = True
 
@@ -167,7 +165,6 @@ class StateSpace:
             driver=Driver(start_raft(replica_id, disk)),
             disk=disk,
             before=disk if self.setting.rules.remembers_last_write else None,
-            is_first_release=replica_id in self.setting.first_release,
         )
         step = ReplicaStep(replica, self.setting.rules)
         step.normalize()

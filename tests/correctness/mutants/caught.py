@@ -70,7 +70,6 @@ CAUGHT: dict[str, str] = {
     "newest_revision_foreign": "tests/unit/node/test_rare_orders.py::test_a_watch_from_the_revision_that_the_leader_has_just_committed_is_not_reset",
     "newest_step_forgotten": "tests/unit/kv/test_history.py::test_large_values_are_forgotten_earlier_but_never_the_latest",
     "no_reset_after_restore": "seed 0",
-    "no_term_left_out": "tests/unit/raft/test_membership.py::test_a_candidate_in_a_joint_configuration_skips_a_term_and_its_votes",
     "numbers_follow_change": "seed 1",
     "old_answer_fills_pipeline": "tests/unit/raft/test_replication.py::test_answers_from_before_a_dropped_message_do_not_restart_the_pipeline",
     "old_copy_confirms": "tests/unit/verification/search/test_scenarios.py::test_no_order_of_events_breaks_a_promise[read-old-copy]",

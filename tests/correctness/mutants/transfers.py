@@ -45,22 +45,9 @@ def change_goes_on_during_transfer() -> None:
     membership.continue_change = continue_change
 
 
-@mutant("S", "a candidate leaves no term out in a joint configuration")
-def no_term_left_out() -> None:
-    original = roles.become_candidate
-
-    def become_candidate(state: ReplicaState, *, is_successor: bool) -> None:
-        term = state.current_term
-        original(state, is_successor=is_successor)
-        state.current_term = term + 1
-
-    roles.become_candidate = become_candidate
-
-
 @mutant("S", "a leader changes the membership in a transfer, and votes before it is asked")
 def successor_elected_ahead() -> None:
     change_goes_on_during_transfer()
-    no_term_left_out()
     original = raft.Raft.step
 
     def step(self: raft.Raft, event: Event, now_us: int) -> Ready:

@@ -1,8 +1,7 @@
 """A leadership transfer while a node with a new disk replaces its former member.
 
-In 0.1.0 with feature level 1 this could lose a committed entry. During the transfer, the leader
-continued the membership change and committed its end with the new node. Then it voted for its
-successor without comparing the logs, and the successor lacked that entry.
+A committed entry is lost if the leader ends the membership change during the transfer, and then
+votes for its successor without comparing the logs.
 """
 
 import pytest

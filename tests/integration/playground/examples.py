@@ -40,11 +40,11 @@ def rogue() -> Document:
 
 
 def transfer() -> Document:
-    """Return the way to the fault in the leadership transfer of 0.1.0 with feature level 1."""
-    scenario = SCENARIOS["upgrade"]
+    """Return the way to a committed entry that is lost because a leader votes without a request."""
+    scenario = SCENARIOS["replacement-transfer"]
     space = StateSpace(scenario.setting)
     with pytest.MonkeyPatch.context() as patch:
-        bugs.old_shortcut(patch)
+        bugs.vote_without_request(patch)
         start = scenario.start(space)
         path = search(space, start).path
         return recording.record(space, start, path, title="A committed entry is lost")

@@ -213,8 +213,9 @@ def test_a_recording_without_times_shows_the_message_of_each_step(page):
     document["steps"][0]["cut"] = [[2, 1]]
     page.evaluate("show", [to_json(document), 3, None])
     assert sorted(names(page, "[data-message]")) == [
-        "AppendEntries from pi1 to pi3",
-        "AppendEntries from pi1 to pi4",
+        "AppendEntries from pi1 to pi2",
+        *2 * ["AppendEntries from pi1 to pi3"],
+        *2 * ["AppendEntries from pi1 to pi4"],
         "AppendEntriesResponse from pi2 to pi1, success",
         "TimeoutNow from pi1 to pi2",
     ]

@@ -113,7 +113,7 @@ def test_each_step_looks_the_same_on_the_way_back(open_page: Callable[..., Page]
         pictures.append(page.evaluate(WHOLE_PAGE))
     assert "Violation: pi2 leads term 3 without entry 5" in pictures[-1]
     assert all("This bug was mended." in pictures[step] for step in (0, -1))
-    assert len(set(pictures)) == len(pictures) == 11
+    assert len(set(pictures)) == len(pictures) == 9
     for picture in pictures[-2::-1]:
         page.keyboard.press("ArrowLeft")
         assert page.evaluate(WHOLE_PAGE) == picture
@@ -233,7 +233,7 @@ def test_it_fits_on_stages_and_phones(
     page.get_by_role("button", name="Recordings").click()
     expect(page.get_by_role("listitem").filter(has_text="is lost")).to_contain_text("was mended")
     width = DISPLAYS[display]["viewport"]["width"]
-    for name, step in {"opening": None, "transfer": 10, "rogue": 111}.items():
+    for name, step in {"opening": None, "transfer": 8, "rogue": 111}.items():
         if step is not None:
             page.goto(f"{page.url.partition('?')[0]}?recording={name}")
             page.get_by_role("slider").fill(str(step))

@@ -22,7 +22,7 @@ from raftpi.raft.events import (
     TransferLeadership,
 )
 from raftpi.raft.log import EntryKind
-from raftpi.raft.messages import AppendEntries, RequestVote, RequestVoteResponse, TimeoutNow
+from raftpi.raft.messages import AppendEntries, RequestVote, TimeoutNow
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ProgressState
 from tests.unit.raft.bench import Replica, configuration
@@ -311,32 +311,6 @@ def test_a_leader_elected_while_joint_ends_the_change() -> None:
     replica.acknowledge(2, replica.state.log.last_index)
     assert not present(replica).is_joint
     assert present(replica).voters() == (1, 2)
-
-
-def test_a_candidate_in_a_joint_configuration_skips_a_term_and_its_votes() -> None:
-    """A leader of 0.1.0 with feature level 1 may have voted for it in that term unasked."""
-    replica = Replica(3, term=2)
-    members = tuple(replace(m, outgoing=True) for m in present(replica).members)
-    joint = replace(present(replica), members=members)
-    replica.do(
-        AppendEntries(
-            sender=2,
-            receiver=1,
-            term=2,
-            prev_log_index=1,
-            prev_log_term=1,
-            commit_index=1,
-            entries=(replace(replica.state.log.entry(1), index=2, term=2, configuration=joint),),
-        )
-    )
-    replica.receive_timeout_now(2, 2)
-    assert (replica.raft.role, replica.raft.current_term) == (Role.CANDIDATE, 4)
-    replica.sync()
-    assert [message.term for message in replica.take_sent(RequestVote)] == [4, 4]
-    replica.do(RequestVoteResponse(sender=2, receiver=1, term=3, granted=True))
-    assert replica.raft.role is Role.CANDIDATE
-    replica.do(RequestVoteResponse(sender=2, receiver=1, term=4, granted=True))
-    assert replica.raft.role is Role.LEADER
 
 
 def test_an_uncommitted_configuration_is_in_force_until_its_entry_is_removed() -> None:

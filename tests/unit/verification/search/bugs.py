@@ -9,6 +9,7 @@ from raftpi.raft import (
     health,
     heartbeats,
     leadership_transfer,
+    membership,
     raft,
     replication,
     roles,
@@ -27,16 +28,27 @@ from raftpi.raft.state import ReplicaState
 Bug = Callable[[pytest.MonkeyPatch], None]
 
 
-def old_shortcut(patch: pytest.MonkeyPatch) -> None:
-    """A successor campaigns in the term in which a leader of 0.1.0 (level 1) votes for it."""
-    become_candidate = roles.become_candidate
+def vote_without_request(patch: pytest.MonkeyPatch) -> None:
+    """In a transfer, the leader ends a change of the members, and votes before it is asked."""
+    on_response = raft.MESSAGE_HANDLERS[AppendEntriesResponse]
 
-    def become_next_candidate(state: ReplicaState, *, is_successor: bool) -> None:
-        term = state.current_term + 1
-        become_candidate(state, is_successor=is_successor)
-        state.current_term = term
+    def continue_transfer(state: ReplicaState, message: AppendEntriesResponse) -> None:
+        on_response(state, message)
+        target = state.leadership.transfer_target
+        if target == 0 or state.commit_index < state.log.last_index:
+            return
+        if state.cluster.is_joint:
+            replication.append_configuration(state, membership.final_configuration(state.cluster))
+        elif state.leadership.timeout_now_sent:
+            roles.become_follower(state, state.current_term + 1, 0)
+            state.voted_for = target
+            state.send_after_persist(
+                RequestVoteResponse(
+                    sender=state.replica_id, receiver=target, term=state.current_term, granted=True
+                )
+            )
 
-    patch.setattr(roles, "become_candidate", become_next_candidate)
+    patch.setitem(raft.MESSAGE_HANDLERS, AppendEntriesResponse, continue_transfer)
 
 
 def match_index_sent_as_committed(patch: pytest.MonkeyPatch) -> None:

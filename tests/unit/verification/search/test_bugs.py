@@ -15,8 +15,7 @@ from tests.correctness.mutants.caught import CAUGHT
 from tests.support.soak import soak_size
 from tests.unit.verification.search import bugs
 
-UPGRADE = SCENARIOS["upgrade"]
-FOUNDERS = (1, 2, 3)
+TRANSFER = SCENARIOS["replacement-transfer"]
 
 
 def fault_in(scenario: Scenario) -> str:
@@ -34,7 +33,7 @@ def fault_in(scenario: Scenario) -> str:
 @pytest.mark.parametrize(
     ("bug", "name", "fault"),
     [
-        (bugs.old_shortcut, "upgrade", "without entry"),
+        (bugs.vote_without_request, "replacement-transfer", "without entry"),
         (bugs.lease_after_timeout_now, "lease-transfer", "answers a read from entry"),
         (bugs.own_timing_with_leases, "lease-election", "answers a read from entry"),
         (bugs.match_index_sent_as_committed, "commit-index", "without entry"),
@@ -80,12 +79,12 @@ def test_a_read_on_a_follower_needs_each_condition(
         ),
     ],
 )
-def test_the_old_shortcut_is_found_from_further_away(
+def test_the_vote_without_request_is_found_from_further_away(
     start: object, interventions: dict[str, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    bugs.old_shortcut(monkeypatch)
-    setting = replace(UPGRADE.setting, interventions=interventions, first_release=FOUNDERS)
-    assert "without entry" in fault_in(replace(UPGRADE, start=start, setting=setting))
+    bugs.vote_without_request(monkeypatch)
+    setting = replace(TRANSFER.setting, interventions=interventions)
+    assert "without entry" in fault_in(replace(TRANSFER, start=start, setting=setting))
 
 
 # About one seed in ten finds it. Each change of the algorithm changes which ones.
@@ -93,19 +92,19 @@ def test_the_old_shortcut_is_found_from_further_away(
 @pytest.mark.parametrize(
     ("name", "step_count", "wanted_count"),
     [
-        ("upgrade", 4_000, 3),
+        ("replacement-transfer", 4_000, 3),
         pytest.param("anything", 20_000, soak_size(2, full=5), marks=pytest.mark.soak),
     ],
 )
-def test_random_walks_find_the_old_shortcut(
+def test_random_walks_find_the_vote_without_request(
     name: str, step_count: int, wanted_count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    bugs.old_shortcut(monkeypatch)
+    bugs.vote_without_request(monkeypatch)
     scenario = SCENARIOS[name]
     seeds = range(40 * wanted_count)
     saved_counts: list[int] = []
     for seed in seeds:
-        space = StateSpace(replace(scenario.setting, first_release=FOUNDERS))
+        space = StateSpace(scenario.setting)
         start = scenario.start(space)
         found = walk(space, start, seed=seed, step_count=step_count)
         if found.fault:

@@ -27,15 +27,15 @@ def test_a_world_without_a_fault_ends_with_0(capsys: pytest.CaptureFixture[str])
 def test_a_fault_ends_with_1_and_is_recorded(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    bugs.old_shortcut(monkeypatch)
+    bugs.vote_without_request(monkeypatch)
     path = tmp_path / "fault.json"
-    assert main(["search", "upgrade", "growth", "--record", str(path)]) == 1
+    assert main(["search", "replacement-transfer", "growth", "--record", str(path)]) == 1
     lines = capsys.readouterr().out.splitlines()
     assert "without entry" in lines[0]
     assert lines[-1].startswith("  pi")
     document = json.loads(path.read_text(encoding="utf-8"))
     assert len(document["steps"]) == len(lines)
-    assert document["title"] == SCENARIOS["upgrade"].description
+    assert document["title"] == SCENARIOS["replacement-transfer"].description
 
 
 def test_walks_say_the_same_for_the_same_seed(capsys: pytest.CaptureFixture[str]) -> None:

@@ -41,8 +41,8 @@ def path_of(space: StateSpace, start: ClusterState, document: Document) -> Event
 
 
 def test_a_recording_leads_to_the_same_fault_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    bugs.old_shortcut(monkeypatch)
-    scenario = SCENARIOS["upgrade"]
+    bugs.vote_without_request(monkeypatch)
+    scenario = SCENARIOS["replacement-transfer"]
     space = StateSpace(scenario.setting)
     start = scenario.start(space)
     found = search(space, start)
