@@ -3,22 +3,16 @@
 import pytest
 
 from raftpi.command import Put
-from raftpi.coordination import EndLease, Lock
+from raftpi.coordination import EndLease, Lock, NoLease
 from raftpi.kv.state_machine import KeyValueMachine
-from raftpi.node import RequestRejected
 from raftpi.node.failed_entry import EntryFailed
 from tests.unit.node.coordination import Session, new_cluster
 
 
 @pytest.mark.parametrize("command", [Lock(name=b"l", lease=0), EndLease(lease=0, by_owner=False)])
-def test_what_would_end_a_member_of_an_older_release_does_not_enter_the_log(command):
-    cluster = new_cluster(1)
-    log = cluster.node(cluster.leader()).raft.state.log
-    last_index = log.last_index
-    outcome = Session(cluster).ask(command)
-    assert isinstance(outcome, RequestRejected)
-    assert outcome.reason == "there is no lease 0"
-    assert log.last_index == last_index
+def test_the_lease_0_is_a_lease_that_does_not_exist(command):
+    session = Session(new_cluster(1))
+    assert session.run(command) == NoLease()
 
 
 def test_a_node_names_the_entry_that_fails_and_the_way_out(monkeypatch):
