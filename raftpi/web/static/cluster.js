@@ -1,5 +1,5 @@
 // The headline, the nodes with their LEDs and connections, and the leaders of the last two minutes.
-import { connectionView, ledMeaning, ledSymbol, ledView, nodePositions, percent, termDial } from './drawing.js';
+import { connectionView, ledSymbol, ledView, nodePositions, percent, termDial } from './drawing.js';
 import { formatCount, help, html, PageElement, state } from './gateway.js';
 import { servicesView } from './services.js';
 
@@ -41,7 +41,7 @@ function summary({ cluster, isDisconnected, refusal }) {
   if (cluster.health?.problems.some(({ id }) => id === 'no_writes')) return ['No writes', `${nameOf(cluster.leader)} leads, but no majority stores its writes.`];
   const followers = nodes.filter(({ lamp }) => lamp.color === 'green').map((node) => node.name);
   const problems = nodes.filter((node) => node.lamp.color === 'red' && (node.online || !cluster.silent.includes(node.name)))
-    .map((node) => `${node.name} ${ledMeaning(node.lamp).replace(/^(?!needs)/, 'is ')}.`);
+    .map((node) => `${node.name} ${node.lamp.meaning.replace(/^(?!needs)/, 'is ')}.`);
   const following = followers.length
     ? `${listOf(followers)} follow${followers.length > 1 ? '' : 's'}.` : 'There are no followers.';
   return [`${nameOf(cluster.leader)} leads`, [following, ...problems].join(' ')];
@@ -133,7 +133,7 @@ const nodeView = (node, { x, y }, caughtUp) => html`
   <article class="node" data-node=${node.id} aria-label=${node.name} .style="left:${percent(x)};top:${percent(y)};--y:${y}">
     ${ledView(node.lamp)}
     <h2>${node.name}</h2>
-    <p><b>${ledSymbol(node.lamp)} ${ledMeaning(node.lamp)}</b></p>
+    <p><b>${ledSymbol(node.lamp)} ${node.lamp.meaning}</b></p>
     <p class="log">log <b>${formatCount(node.last_index)}</b>/${formatCount(node.highest_index)} <span>term ${node.term}</span></p>
     <progress .value=${caughtUp} aria-label="How far ${node.name} has caught up"></progress>
     <p class="notice">${node.needs_person || node.mischief || silence(node)}</p>

@@ -4,14 +4,13 @@ import { html, svg } from './vendor/lit-html.js';
 // ---------------------------------------------------------------------------------------------
 // LEDs
 
-/** For each `lamp.meaning` a symbol, the same as in `raftpi demo`, and a text if it differs. */
-const LED_MEANINGS = {
-  leader: ['★'], follower: ['●'], 'learner, or catching up': ['◔'], election: ['▲'], offline: ['■'], 'cut off': ['□'],
-  'needs a person': ['‼', 'needs manual action'], 'this board here': ['◆', 'identify'],
+/** For each `lamp.meaning` a symbol, the same as in `raftpi demo`. */
+const LED_SYMBOLS = {
+  leader: '★', 'leader, and a member is silent': '☆', follower: '●', 'learner, or catching up': '◔', election: '▲',
+  offline: '■', 'cut off': '□', 'needs manual action': '‼', identify: '◆',
 };
 
-export const ledSymbol = ({ meaning }) => LED_MEANINGS[meaning]?.[0] ?? '?';
-export const ledMeaning = ({ meaning }) => LED_MEANINGS[meaning]?.[1] ?? meaning;
+export const ledSymbol = ({ meaning }) => LED_SYMBOLS[meaning] ?? '?';
 
 export const describeLed = ({ color, pattern }) => {
   if (pattern === 'steady') return color;

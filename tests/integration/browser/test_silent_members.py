@@ -68,7 +68,7 @@ def test_the_page_names_the_silent_member(
     expect(notice).to_contain_text("The next failure stops all writes.")
     expect(page.locator("[role=status]")).to_contain_text("pi1 leads")
     expect(page.locator('[data-node="3"]')).to_contain_text("silent since")
-    expect(page.locator('[data-node="1"]')).to_contain_text("★ leader")
+    expect(page.locator('[data-node="1"]')).to_contain_text("☆ leader, and a member is silent")
     expect(page.locator("raft-health h2")).to_contain_text("needs attention")
     expect(page.locator("raft-health li")).to_contain_text("check that it runs")
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")

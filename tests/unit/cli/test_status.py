@@ -28,7 +28,7 @@ def test_all_members_are_shown_and_a_leader_means_exit_code_0(client: FakeClient
     code, out, err = run("status")
     assert (code, err) == (0, "")
     assert [line.split()[:3] for line in out.splitlines()] == [
-        ["LAMP", "NODE", "ROLE"],
+        ["LED", "NODE", "ROLE"],
         ["blue", "pi1", "leader"],
         ["green", "pi2", "follower"],
         ["red", "pi3", "offline"],
@@ -70,7 +70,7 @@ def test_wear_prints_its_tables_and_a_hint_on_standard_error(client: FakeClient,
     client.surveyed = [LEADER, FOLLOWER, SILENT]
     code, out, err = run("status", "--wear")
     assert code == 0
-    assert "LAMP" not in out
+    assert "LED" not in out
     assert [line.split()[:2] for line in out.splitlines()[:3]] == [
         ["NODE", "SPAN"],
         ["pi1", "start"],
@@ -118,7 +118,7 @@ def test_watching_repeats_the_table_until_it_is_interrupted(
     monkeypatch.setattr("raftpi.cli.commands.status.time.sleep", pause)
     code, out, err = run("status", "--watch", "--interval", "7")
     assert (code, err) == (130, "")
-    assert out.count("LAMP") == 3
+    assert out.count("LED") == 3
     assert "\x1b" not in out
     assert pauses == [7, 7, 7]
 

@@ -49,7 +49,7 @@ FOLLOWER = status_of(2, leader=1, term=3, last_index=48, commit_index=47, applie
 
 def test_the_columns_are_aligned() -> None:
     assert StatusView([leader(), FOLLOWER], ALL).lines()[:3] == [
-        "LAMP   NODE  ROLE      TERM  LEADER    LOG  COMMIT  APPLIED  LAG  SYNC p50/p99  DELAY"
+        "LED    NODE  ROLE      TERM  LEADER    LOG  COMMIT  APPLIED  LAG  SYNC p50/p99  DELAY"
         "         DATA",
         "blue   pi1   leader       3  pi1     50/50      49       49    0    6.4ms/35ms      -"
         "  12.3MB/85MB",
@@ -191,7 +191,7 @@ def test_every_state_fits_a_terminal_of_80_columns(
     view = StatusView(statuses, ClusterEndpoints(nodes=nodes, complete=True))
     lines = view.lines(80)
     assert max(map(len, lines)) <= 80
-    assert lines[0].split()[:3] == ["LAMP", "NODE", "ROLE"]
+    assert lines[0].split()[:3] == ["LED", "NODE", "ROLE"]
     assert role in lines[1]
     # Without a terminal, programs find every column.
     assert view.lines()[0].split() == " ".join(column.title for column in COLUMNS).split()
@@ -203,7 +203,7 @@ def test_a_narrow_terminal_lacks_only_as_many_columns_as_it_must() -> None:
     width = max(map(len, whole))
     assert view.lines(width) == whole
     assert view.lines(width - 1)[0].split() == [
-        *("LAMP", "NODE", "ROLE", "TERM", "LEADER", "LOG", "COMMIT", "LAG", "SYNC", "p50/p99"),
+        *("LED", "NODE", "ROLE", "TERM", "LEADER", "LOG", "COMMIT", "LAG", "SYNC", "p50/p99"),
         *("DELAY", "DATA"),
     ]
 

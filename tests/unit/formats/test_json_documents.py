@@ -57,11 +57,11 @@ def test_bytes_that_are_not_utf8_become_base64() -> None:
     ("changes", "meaning"),
     [
         ({}, "follower"),
-        ({"needs_person": "the disk is full"}, "needs a person"),
-        ({"identify_us": 1_000_000}, "this board here"),
+        ({"needs_person": "the disk is full"}, "needs manual action"),
+        ({"identify_us": 1_000_000}, "identify"),
     ],
 )
-def test_the_meaning_of_the_led_has_the_published_values(
+def test_the_meaning_of_the_led_has_the_words_of_the_manual(
     changes: dict[str, object], meaning: str
 ) -> None:
     view = NodeView(replace(STATUS, **changes), 0, connected=True)  # type: ignore[arg-type]
