@@ -106,5 +106,4 @@ def _bounded(count: int) -> int:
 
 
 def _encoded(count: int, long_run_count: int) -> bytes:
-    # 0.5.0 reads only a file with one number, and else counts from 0.
     return b"%d %d\n" % (count, long_run_count) if long_run_count else b"%d\n" % count

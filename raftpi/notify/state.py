@@ -3,7 +3,7 @@
 All of it is in the runtime directory. The last message, a missed one and the last comparison are
 also on the disk, so that they outlast a restart. That file is written only when they change.
 
-0.4.0 ignores further parts of these files, but no further fields in its own two parts.
+After a way back, the last release must be able to read both files.
 """
 
 import json
@@ -25,7 +25,7 @@ SERVICE_STATE = Path("/var/lib/raftpi-notify")
 
 
 class _Flags(NamedTuple):
-    """The fields that stand for the `phase` of a history in the file, as 0.5.0 reads them."""
+    """The fields that stand for the `phase` of a history in the file."""
 
     has_lasted: bool = False
     was_over: bool = False

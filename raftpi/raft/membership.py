@@ -15,7 +15,7 @@ from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
 
 # Parts of refusals after which `raftpi rejoin` tries again. The protocol has no code for them, so
-# released programs compare the words. Never reword them.
+# programs compare the words. Never reword them.
 HANDED_OVER = "handed over"
 NOT_COMMITTED = "has not committed"
 ANOTHER_CHANGE = "another change"

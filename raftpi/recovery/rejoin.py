@@ -20,8 +20,7 @@ from raftpi.recovery.target import Target
 from raftpi.status import NodeStatus
 from raftpi.system.paths import quoted
 
-# In a leader's refusal if it may accept the same change a moment later. 0.1.0 with feature level 1
-# says `LISTED_TWICE` until the node with its new directory has introduced itself.
+# In a leader's refusal if it may accept the same change a moment later.
 TEMPORARY_REFUSALS = (
     NOT_ANNOUNCED,
     ANOTHER_CHANGE,

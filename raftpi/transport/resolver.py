@@ -62,8 +62,7 @@ def look_up(host: str) -> tuple[str, ...]:
     """Return the addresses of a host as endpoints contain them, or () if none was found.
 
     This may take as long as the resolver of the system waits: resolv.conf(5). IPv4 addresses come
-    first, because older releases only listen on these if they know the board by its name. An IPv6
-    address is in brackets, with the number of its interface if it is link-local.
+    first. An IPv6 address is in brackets, with the number of its interface if it is link-local.
     """
     _running[get_ident()] = (host, clock.now_us())
     try:

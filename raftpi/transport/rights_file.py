@@ -1,7 +1,7 @@
 """rights.toml, with the client keys that may only read or write some prefixes.
 
 It lies beside trusted.toml; on a board it is /etc/raftpi/rights.toml. These keys are not in
-trusted.toml, so that keeps its format, and a node of an older release does not know them at all.
+trusted.toml.
 
     [[client]]
     name = "attic"
@@ -91,8 +91,8 @@ def key_digests(trust: Trust, rights: dict[str, Rights]) -> dict[str, str]:
 def listed_twice(trust: Trust, rights: dict[str, Rights]) -> list[str]:
     """Return a warning for each key with rights that is in trusted.toml too."""
     return [
-        f"{one.owner} of {RIGHTS_NAME} is also in trusted.toml, as {user.replace(':', ' ')}. An "
-        "older release ignores its rights: keep it in one file only"
+        f"{one.owner} of {RIGHTS_NAME} is also in trusted.toml, as {user.replace(':', ' ')}. Only "
+        "its rights count: keep it in one file only"
         for public, one in rights.items()
         if (user := trust.user_of(public))
     ]
