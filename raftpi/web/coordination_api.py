@@ -84,6 +84,7 @@ async def grant(request: Request) -> Response:
     document = await json_object(request)
     refuse_condition_names(document)
     ttl_ms = parse_ttl_ms(with_expiry(request, document).get("ttl_s"))
+    del document  # it may need many times the memory of the body
     result = await run_command(request, Transaction(ttl_ms=ttl_ms))
     assert isinstance(result, Changed)
     return JsonResponse(changed_document(result))

@@ -390,7 +390,7 @@ def test_restore_refuses_what_may_be_a_mistake(client: Store, run: Run, tmp_path
         ((path, "--delete"), "--delete needs --prefix"),
         # The new cluster would be made on this machine.
         ((path, "--endpoints", "127.0.0.1:7201"), "--endpoints needs --prefix"),
-        ((str(tmp_path / "lines"), "--prefix", "a"), "is no backup; `raftpi import`"),
+        ((str(tmp_path / "lines"), "--prefix", "a"), 'is no backup, which begins with {"format": '),
         ((str(tmp_path / "empty"),), "is empty: use another copy of the backup"),
     ):
         code, _, err = run("restore", *words)
@@ -445,6 +445,7 @@ class EndlessZeros(io.RawIOBase):
 def test_endless_input_is_refused(
     words: str, client: Store, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("raftpi.formats.json_input.MAX_JSON_BYTES", 1 << 20)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(EndlessZeros())))
     code, _, err = run(*words.split())
     assert (code, err.count("\n")) == (1 if words == "put a -" else 2, 1)

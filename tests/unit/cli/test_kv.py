@@ -191,6 +191,7 @@ def test_txn_runs_the_transaction_on_standard_input(
     ("document", "said"),
     [
         ("", "standard input is not JSON: "),
+        ("put a 1", "standard input, line 1: no JSON: Expecting value, at character 1. Write a "),
         ("[]", "standard input is not a JSON object"),
         ('{"operation": []}', "'operation' does not belong here"),
         ('{"operations": [{"op": "set"}]}', "operations[0]: "),

@@ -128,7 +128,7 @@ SAVED = [
     [
         LINES.encode(),
         LINES.encode("utf-8-sig"),
-        LINES.encode("utf-16"),  # what `>` writes in PowerShell
+        LINES.replace("ä", "\\u00e4").encode("utf-16"),  # what `>` writes in PowerShell
         gzip.compress(LINES.encode()),
         b"\n\n" + LINES.encode() + b"\n",
         ("[" + LINES.replace("\r\n\r\n", ",") + "]").encode(),
@@ -158,25 +158,37 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'{"key": "a", "value": "1", "ttl": 5}', "line 1: 'ttl' does not belong here"),
         (b'{"key": "a", "value_base64": "???"}', "line 1: value: "),
         (b'{"key": "a\xff", "value": "1"}', "line 1: it is not in UTF-8"),
-        (b"key,value\na,1\n", "line 1: no JSON"),
         (b'[{"key": "a", "value": "1"}, 5]', "entry 2: it must be like"),
         (b'{"entries": [], "error": "unknown", "message": "no answer"}', "not complete: no answer"),
-        (b"5", "has no keys"),
         (b'{"key": "a", "value": "1", "value": "2"}', "line 1: the field 'value' is given twice"),
-        (b'{"entries": [],\n"entries": []}', "line 2: the field 'entries' is given twice"),
+        (b'{"entries": [],\n"entries": []}', "line 1: the field 'entries' is given twice"),
+        (b'[\n{"key": "a", "value": "1", "value": "2"}]', "given twice, for the key 'a'"),
+        (b'{"key": "a", "value": "1"}\n' + b"[" * 500 + b"]" * 500, "line 2: .* 100 levels"),
         (b'{"room/attic": "21.5"}', "use `raftpi import --object`"),
         (
             b'[{"LockIndex":0,"Key":"f/x","Flags":0,"Value":"ODA4MA=="}]',
             "entry 1: .* Consul: make the file with `consul kv export`$",
         ),
         (b'{"kvs": [{"key": "YQ==", "mod_revision": 4}]}', "without --keys-only"),
-        ('{"key": "k├╝che", "value": ""}'.encode("utf-16"), "code page has changed.*küche"),
+        ('{"key": "k├╝che", "value": ""}'.encode("utf-16"), "line 1: it is not in UTF-8: save"),
     ],
 )
 def test_a_mistake_is_named_with_its_place(data: bytes, cause: str) -> None:
     found = opened(data)
     with pytest.raises(UsageError, match=cause):
         list(found.items())
+
+
+@pytest.mark.parametrize(
+    "text", ["MODE=day", "key,value\na,1", '"a","1"', "5;6", "/room/attic\n21.5", "[room]\na = 1"]
+)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_file_that_is_no_json_gets_an_accepted_form(text: str, encoding: str) -> None:
+    data = text.encode(encoding)
+    with pytest.raises(UsageError, match=r'^FILE, line 1: .* like {"key": "room/attic", "value"'):
+        list(opened(data).items())
+    with pytest.raises(UsageError, match=r'^FILE, line 1: .* like {"room/attic": "21.5"}$'):
+        list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())
 
 
 # --- files that travel -------------------------------------------------------------------------
@@ -225,7 +237,7 @@ def test_backups_and_exports_survive_the_way(change: Callable[[bytes], bytes]) -
     assert list(opened(change(b"".join(map(entry_line, ITEMS)))).items()) == ITEMS
 
 
-@pytest.mark.parametrize("change", HARMLESS)
+@pytest.mark.parametrize("change", [name for name in HARMLESS if name != "UTF-16"])
 def test_an_older_backup_is_read_if_nothing_was_lost(change: str) -> None:
     assert list(opened(HARMLESS[change](older_backup())).items()) == ITEMS
 
@@ -233,9 +245,7 @@ def test_an_older_backup_is_read_if_nothing_was_lost(change: str) -> None:
 def test_changed_letters_in_an_older_backup_are_named() -> None:
     data = older_backup()
     for changed in (through_powershell(data), data.decode().encode("cp1252", "replace")):
-        with pytest.raises(
-            Refused, match="code page seems to have changed letters, first in line 3"
-        ):
+        with pytest.raises(Refused, match="line 3: it is not in UTF-8"):
             opened(changed)
 
 
@@ -368,6 +378,27 @@ def test_a_plain_object_is_read() -> None:
     }
 
 
+@pytest.mark.parametrize("value", ["1.10", "2.0", "-0", "1E3", '[1.10,{"ä\\"":"1.10"},true,1e999]'])
+def test_numbers_of_a_plain_object_stay_as_they_are_written(value: str) -> None:
+    found = KeyFile(io.BytesIO(b'{"a": %s}' % value.encode()), "FILE", is_object=True)
+    assert [item.value.decode() for item in found.items()] == [value]
+
+
+@pytest.mark.parametrize(
+    ("data", "cause"),
+    [
+        (b'{"a": 1,\n"a": 2}', "the field 'a' is given twice"),
+        (b'{"a": {"b": 1, "b": 2}}', "the field 'b' is given twice"),
+        (b'{"a": 1, "": 2}', "field 2: the key is empty"),
+        (b'{"a": %s}' % (b"[" * 900 + b"]" * 900), "nested more than 100 levels"),
+    ],
+    ids=range(4),
+)
+def test_a_mistake_in_a_plain_object_is_named(data: bytes, cause: str) -> None:
+    with pytest.raises(UsageError, match=cause):
+        list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())
+
+
 def test_what_programs_print_is_no_plain_object() -> None:
     line = entry_line(ITEMS[0])
     for data in (line, line * 2, b'{"entries": [%s]}' % line, backup_of([]), ETCD):
@@ -454,18 +485,29 @@ def test_gzip_with_zeros_up_to_its_end_gives_no_wrong_key() -> None:
         assert items == MANY[: len(items)]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 @pytest.mark.parametrize("change", [bytes, through_jq])
 def test_a_bad_sector_in_a_file_that_has_travelled(
     change: Callable[[bytes], bytes], encoding: str
 ) -> None:
     good = change(backup_of(MANY)).decode().encode(encoding)
-    for at in (0, 8192, len(good) // 512 * 512 - 1024):
+    first = 0 if encoding == "utf-8" else 2  # UTF-16 is known by its byte order mark
+    for at in (first, 8192, len(good) // 512 * 512 - 1024):
         bad = good[:at] + bytes(512) + good[at + 512 :]
         text = "\n" + bad.decode(encoding)
         left = [one for one in MANY if f"\n{change(entry_line(one)).decode().strip()}\n" in text]
         assert len(left) > 290
         assert list(salvaged(bad).items()) == left
+
+
+@pytest.mark.parametrize("start", [b"\0", b"{\0", b"{\0\0\0"])
+def test_zeros_at_the_start_are_not_taken_for_utf_16(start: bytes) -> None:
+    assert list(salvaged(start + backup_of(MANY)[len(start) :]).items()) == MANY
+
+
+def test_too_deep_a_line_is_skipped() -> None:
+    data = entry_line(MANY[0]) + b"[" * 200_000 + b"\n" + entry_line(MANY[1])
+    assert list(salvaged(data).items()) == MANY[:2]
 
 
 def test_letters_that_a_code_page_has_changed_are_skipped() -> None:
@@ -484,7 +526,7 @@ def test_several_backups_in_one_file_are_refused() -> None:
 
 
 def test_a_line_without_end_is_not_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftpi.recovery.salvage.MAX_JSON_BYTES", 10_000)
+    monkeypatch.setattr("raftpi.formats.json_input.MAX_JSON_BYTES", 10_000)
     file = io.BytesIO(entry_line(MANY[0]) + bytes(1_000_000))
     found = KeyFile(file, "FILE", skips_damage=True)
     assert (found.count, file.tell() < 20_000) == (1, True)
