@@ -15,7 +15,6 @@ from raftpi.rights import Rights, rights_from
 from raftpi.system.file_changes import FileChanges, is_deleted
 from raftpi.system.paths import quoted
 
-# 0.1.0 refuses a file with the role "limited", so it never takes such a token for a wider one.
 ADMIN, READ, LIMITED = "admin", "read", "limited"
 _SETTINGS = ("name", "role", "sha256", "read", "write")
 # In WSL, every file on a Windows drive has this mode, and chmod does nothing (microsoft/WSL#81).

@@ -1,12 +1,11 @@
 """Writes /etc/raftpi of a pod, from the Secret with the keys and from the present members."""
 
-import json
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from raftpi.errors import KeyProblem
-from raftpi.formats.toml_file import TOML_ENCODING
+from raftpi.formats.toml_file import TOML_ENCODING, format_table
 from raftpi.kubernetes import names as fixed
 from raftpi.kubernetes.decisions import Settings
 from raftpi.kubernetes.names import Names, Paths
@@ -16,15 +15,15 @@ from raftpi.transport.keys import Trust, format_trust, key_in, parse_trust
 
 def config_text(names: Names, paths: Paths, node_id: int, settings: Settings) -> str:
     """Return raftpi.toml. The user's settings are in the environment."""
-    lines = [
-        "# Written by `raftpi kubernetes node`. Change the values of the Helm chart instead.",
-        *_table("[node]", id=node_id, data=paths.data, runtime=paths.runtime),
-        *_table("[cluster]", initial_state=settings.initial_state),
-        *_table("[security]", keys=paths.etc, trusted=paths.etc / fixed.TRUSTED),
-        *_table("[web]", tokens=paths.etc / fixed.WEB_TOKENS),
+    parts = [
+        "# Written by `raftpi kubernetes node`. Change the values of the Helm chart instead.\n",
+        format_table("[node]", id=node_id, data=paths.data, runtime=paths.runtime),
+        format_table("[cluster]", initial_state=settings.initial_state),
+        format_table("[security]", keys=paths.etc, trusted=paths.etc / fixed.TRUSTED),
+        format_table("[web]", tokens=paths.etc / fixed.WEB_TOKENS),
     ]
-    for one in settings.node_ids:
-        lines += _table(
+    parts += [
+        format_table(
             "[[member]]",
             id=one,
             name=names.pod(one),
@@ -33,11 +32,9 @@ def config_text(names: Names, paths: Paths, node_id: int, settings: Settings) ->
             status=names.endpoint(one, fixed.STATUS_PORT),
             web=names.web(one),
         )
-    return "\n".join(lines) + "\n"
-
-
-def _table(header: str, **values: int | str | Path) -> list[str]:
-    return ["", header, *(f"{name} = {json.dumps(v, default=str)}" for name, v in values.items())]
+        for one in settings.node_ids
+    ]
+    return "\n".join(parts)
 
 
 class Files:

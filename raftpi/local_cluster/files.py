@@ -17,6 +17,7 @@ from typing import Any
 from raftpi.client.find_cluster import CLUSTER_FILE_NAME, read_cluster_file
 from raftpi.errors import UsageError
 from raftpi.formats.endpoint import parse_endpoint
+from raftpi.formats.toml_file import format_table, read_toml
 from raftpi.local_cluster import processes
 from raftpi.local_cluster.processes import LARGEST_NODE_COUNT, ClusterMismatch
 from raftpi.system.durable_file import replace_file
@@ -227,47 +228,34 @@ def config_text(
     node: LocalNode, members: Sequence[LocalNode], *, runtime: str, chaos: bool, timing: str
 ) -> str:
     """Return the configuration file of `node`; keys that it leaves out have their defaults."""
-    lines = [
-        "# Written by `raftpi cluster start`; removed by `raftpi cluster clean`.",
-        "[node]",
-        f"id = {node.id}",
-        f"data = {_quoted(node.data)}",
-        f"runtime = {_quoted(runtime)}",
-        "",
-        "[cluster]",
-        f"timing = {_quoted(timing)}",
-        "",
-        "[chaos]",
-        f"enabled = {'true' if chaos else 'false'}",
+    tables = [
+        format_table("[node]", id=node.id, data=node.data, runtime=runtime),
+        format_table("[cluster]", timing=timing),
+        format_table("[chaos]", enabled=chaos),
     ]
-    for member in members:
-        lines += [
-            "",
+    tables += [
+        format_table(
             "[[member]]",
-            f"id = {member.id}",
-            f"name = {_quoted(member.name)}",
-            f"peer = {_quoted(member.peer)}",
-            f"client = {_quoted(member.client)}",
-            f"status = {_quoted(member.status)}",
-            *([f"web = {_quoted(member.http)}"] if member.http else []),
-        ]
-    return "\n".join(lines) + "\n"
+            id=member.id,
+            name=member.name,
+            peer=member.peer,
+            client=member.client,
+            status=member.status,
+            web=member.http,
+        )
+        for member in members
+    ]
+    head = "# Written by `raftpi cluster start`; removed by `raftpi cluster clean`.\n"
+    return head + "\n".join(tables)
 
 
 def chaos_enabled(path: Path) -> bool:
     """Whether this configuration allows fault injection; False if it cannot be read."""
-    from raftpi.formats.toml_file import read_toml
-
     try:
         chaos = read_toml(path).get("chaos", {})
     except (OSError, ValueError, RecursionError):
         return False
     return isinstance(chaos, dict) and chaos.get("enabled") is True
-
-
-def _quoted(text: str) -> str:
-    # A JSON string is also a TOML basic string, except that TOML requires DEL to be escaped.
-    return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def record_path(directory: Path) -> Path:
