@@ -8,13 +8,8 @@ from pathlib import Path
 from raftpi.system.portable import IS_MACOS
 
 # Runs a command that the kernel kills when the parent ends, also if either was paused or the parent
-# was killed: PR_SET_PDEATHSIG (1) with SIGKILL (9), see prctl(2).
-_END_WITH_PARENT = """\
-import ctypes, os, sys
-if ctypes.CDLL(None).prctl(1, ctypes.c_ulong(9)) != 0 or os.getppid() != int(sys.argv[1]):
-    sys.exit("cannot tie this node to the life of pytest")
-os.execv(sys.argv[2], sys.argv[2:])
-"""
+# was killed.
+_END_WITH_PARENT = str(Path(__file__).with_name("process_control.py"))
 # The same without prctl. A child watches the parent, because the command itself may be paused.
 _WATCH_PARENT = """\
 import os, signal, sys, time
@@ -33,8 +28,8 @@ while os.getppid() == command:
 
 def ending_with_parent(*command: str) -> tuple[str, ...]:
     """Return a command line that runs this one, and kills it when this process ends."""
-    program = _WATCH_PARENT if IS_MACOS else _END_WITH_PARENT
-    return (sys.executable, "-ISc", program, str(os.getpid()), *command)
+    program = ("-c", _WATCH_PARENT) if IS_MACOS else (_END_WITH_PARENT,)
+    return (sys.executable, "-IS", *program, str(os.getpid()), *command)
 
 
 def process_state(pid: int) -> str:

@@ -4,7 +4,6 @@ The source is /proc (proc_pid_stat(5)). Systems without it ask `ps`, and find no
 parent has ended.
 """
 
-import ctypes
 import errno
 import os
 import signal
@@ -16,13 +15,10 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from raftpi.system import clock
+from raftpi.system.process_control import PR_SET_CHILD_SUBREAPER, prctl, send_signal
 
 POLL_S, LONGEST_POLL_S = 0.002, 0.5
-PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
-# The same on x86 and ARM. Not every build of Python has `signal.pidfd_send_signal`.
-SYS_PIDFD_SEND_SIGNAL = 424
 HAS_PROC = os.path.exists("/proc/self/stat")  # noqa: PTH110
-_LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 class Process(NamedTuple):
@@ -134,23 +130,14 @@ class Descendants:
             try:
                 if (now := _read(process.pid)) is None or now[:2] != process[:2]:
                     return
-                failed = _call("syscall", SYS_PIDFD_SEND_SIGNAL, directory, number, 0, 0)
-                # Linux before 5.1, or a filter of system calls.
-                is_missing = failed and ctypes.get_errno() in (errno.ENOSYS, errno.EPERM)
-                if is_missing and self._pid == os.getpid():
-                    os.kill(process.pid, number)
+                try:
+                    send_signal(directory, number)
+                except OSError as error:
+                    # Linux before 5.1, or a filter of system calls.
+                    if error.errno in (errno.ENOSYS, errno.EPERM) and self._pid == os.getpid():
+                        os.kill(process.pid, number)
             finally:
                 os.close(directory)
-
-
-def prctl(option: int, value: int) -> None:
-    """Set an option of this process. Only Linux has them."""
-    if hasattr(_LIBC, "prctl"):
-        _call("prctl", option, value, 0, 0, 0)
-
-
-def _call(function: str, *arguments: int) -> int:
-    return int(getattr(_LIBC, function)(*map(ctypes.c_long, arguments)))
 
 
 def _processes() -> Iterator[Process]:

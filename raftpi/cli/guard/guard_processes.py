@@ -24,8 +24,9 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from raftpi.cli.guard.descendants import PR_SET_PDEATHSIG, Descendants, prctl
+from raftpi.cli.guard.descendants import Descendants
 from raftpi.system import clock
+from raftpi.system.process_control import PR_SET_PDEATHSIG, prctl
 
 FOREVER_US = 1 << 62
 # To the guard: when SIGTERM is due, and when SIGKILL, as times of `raftpi.system.clock`.

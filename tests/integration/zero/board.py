@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from bench.slow_sync import CONTINUE, NOTIFICATION_BYTES, RECEIVE, SEND, stop_syncs
-from raftpi.local_cluster.pidfd import open_process
+from raftpi.system.process_control import open_process
 
 # Ranges, as owners of such cards report them.
 SYNC_S = (0.006, 0.010)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.local_cluster import pidfd
+from raftpi.system import process_control
 from tests.project.docs.blocks import blocks
 
 (EXAMPLE,) = blocks("docs/API.md", "python", "raftpi_cluster")
@@ -75,7 +75,7 @@ def test_each_test_begins_in_order_and_no_other_cluster_is_used(run_pytest, argu
 def test_the_nodes_end_with_pytest(start_pytest, number) -> None:
     process = start_pytest(HANGS, "-s")
     pids = next(line for line in process.stdout if line.startswith("pids")).split()[1:]
-    handles = [pidfd.open_process(int(pid)) for pid in pids]
+    handles = [process_control.open_process(int(pid)) for pid in pids]
     assert len(handles) == 3
     process.send_signal(number)
     process.communicate()

@@ -14,7 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from raftpi.local_cluster.pidfd import open_process
+from raftpi.system.process_control import open_process
 from tests.deployment.kubernetes.bench import cgroups
 
 # The keeper holds a lock on this file for as long as it runs.

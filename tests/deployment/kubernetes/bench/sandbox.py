@@ -14,7 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from raftpi.local_cluster.pidfd import open_process, send_signal
+from raftpi.system.process_control import open_process, send_signal
 from tests.deployment.boards.bench import shell
 from tests.deployment.boards.bench.shell import CommandFailed
 from tests.deployment.kubernetes.bench import cgroups, keeper, tools
