@@ -1,5 +1,7 @@
 """What Linux and avahi know about the network. Nothing here asks a name server."""
 
+import errno
+import os
 import socket
 import struct
 import sys
@@ -11,8 +13,42 @@ from raftpi.system import clock
 
 AVAHI_SOCKET = "/run/avahi-daemon/socket"
 # netdevice(7)
-SIOCGIFFLAGS, SIOCGIFADDR = 0x8913, 0x8915
+SIOCGIFFLAGS, SIOCGIFADDR, SIOCGIFHWADDR, SIOCGIFINDEX = 0x8913, 0x8915, 0x8927, 0x8933
 IFF_LOOPBACK, IFF_RUNNING = 0x8, 0x40
+# struct ifreq has the name of the interface, and then the answer.
+IFREQ = struct.Struct("40s")
+IFREQ_FLAGS = slice(16, 18)
+IFREQ_INDEX = slice(16, 20)
+IFREQ_MAC = slice(18, 24)
+IFREQ_ADDRESS = slice(20, 24)
+
+
+def interface_names() -> list[str]:
+    """Return the names of all interfaces."""
+    return [name for _, name in socket.if_nameindex()]
+
+
+def interface_index(interface: str) -> int | None:
+    """Return the kernel's number of the interface, or None if the interface is gone."""
+    answer = _ask(interface, SIOCGIFINDEX)
+    return None if answer is None else int.from_bytes(answer[IFREQ_INDEX], sys.byteorder)
+
+
+def has_link(interface: str) -> bool:
+    """Return whether the interface exists, is up, and has a carrier."""
+    return bool(_flags(interface) & IFF_RUNNING)
+
+
+def mac(interface: str) -> bytes | None:
+    """Return the MAC address of the interface, or None if the interface is gone."""
+    answer = _ask(interface, SIOCGIFHWADDR)
+    return None if answer is None else answer[IFREQ_MAC]
+
+
+def first_address(interface: str) -> str | None:
+    """Return the first IPv4 address of the interface, or None if it has none."""
+    answer = _ask(interface, SIOCGIFADDR)
+    return None if answer is None else socket.inet_ntoa(answer[IFREQ_ADDRESS])
 
 
 def connected_interfaces() -> dict[str, str] | None:
@@ -22,22 +58,35 @@ def connected_interfaces() -> dict[str, str] | None:
     """
     if sys.platform != "linux":
         return None
-    from fcntl import ioctl
-
-    found: dict[str, str] = {}
     try:
-        with socket.socket(type=socket.SOCK_DGRAM) as probe:
-            for _, name in socket.if_nameindex():
-                request = struct.pack("40s", name.encode(errors="surrogateescape"))
-                (flags,) = struct.unpack_from("H", ioctl(probe, SIOCGIFFLAGS, request), 16)
-                if flags & IFF_RUNNING and not flags & IFF_LOOPBACK:
-                    try:
-                        found[name] = socket.inet_ntoa(ioctl(probe, SIOCGIFADDR, request)[20:24])
-                    except OSError:
-                        found[name] = _global_ipv6(name)
+        return {
+            name: first_address(name) or _global_ipv6(name)
+            for name in interface_names()
+            if _flags(name) & (IFF_RUNNING | IFF_LOOPBACK) == IFF_RUNNING
+        }
     except OSError:
         return None
-    return found
+
+
+def _flags(interface: str) -> int:
+    answer = _ask(interface, SIOCGIFFLAGS)
+    return 0 if answer is None else int.from_bytes(answer[IFREQ_FLAGS], sys.byteorder)
+
+
+def _ask(interface: str, request: int) -> bytes | None:
+    """Return the struct ifreq with the kernel's answer. Raises OSError.
+
+    The result is None if the interface, or the address that is asked for, does not exist.
+    """
+    from fcntl import ioctl  # a client needs it only to explain a failure
+
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as kernel:
+        try:
+            return ioctl(kernel, request, IFREQ.pack(os.fsencode(interface)))
+        except OSError as error:
+            if error.errno in (errno.ENODEV, errno.EADDRNOTAVAIL):
+                return None
+            raise
 
 
 def _global_ipv6(interface: str) -> str:

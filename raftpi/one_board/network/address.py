@@ -5,7 +5,7 @@ from ipaddress import IPv4Address
 from raftpi.one_board.network import netdevice
 from raftpi.one_board.network.arp import Arp
 from raftpi.one_board.rules.timing import ADDRESS_LATE_S
-from raftpi.system import clock
+from raftpi.system import clock, network
 
 LONGEST_LIFETIME_S = 8
 # Each renewal wakes up NetworkManager and avahi. So there is none while the address lasts
@@ -74,14 +74,14 @@ class Address:
         """Return the preferred interface that has a link and the address's subnet."""
         for route in netdevice.routes():
             is_direct = route.gateway is None and route.subnet.prefixlen > 0
-            if is_direct and self._address in route.subnet and netdevice.has_link(route.interface):
+            if is_direct and self._address in route.subnet and network.has_link(route.interface):
                 return route.interface
         return None
 
     def _use(self, interface: str, now_s: float) -> None:
         """Have the address added and announced at once if its interface or its link is new."""
         # Broadcasts start from the first address, which is ours after DHCP has replaced its own.
-        is_first = netdevice.first_address(interface) == self._address
+        is_first = network.first_address(interface) == str(self._address)
         if interface != self._interface or is_first:
             self._remove_everywhere()
         elif self._had_link:
@@ -100,5 +100,5 @@ class Address:
             self._expires_at_s = now_s + lifetime_s
 
     def _remove_everywhere(self) -> None:
-        for interface in netdevice.names():
+        for interface in network.interface_names():
             netdevice.remove_address(interface, self._address)

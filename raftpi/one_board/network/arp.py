@@ -6,7 +6,7 @@ from array import array
 from contextlib import suppress
 from ipaddress import IPv4Address
 
-from raftpi.one_board.network import netdevice
+from raftpi.system import network
 
 # Wi-Fi does not repeat a lost broadcast, so the pause begins short, and then doubles.
 FIRST_PAUSE_S = 0.25
@@ -115,7 +115,7 @@ class Arp:
         self._request(link, interface, sender=self._address)
 
     def _request(self, link: socket.socket, interface: str, sender: IPv4Address) -> None:
-        mac = netdevice.mac(interface)
+        mac = network.mac(interface)
         if mac is None:
             return
         packet = PACKET.pack(HEAD, REQUEST, mac, sender.packed, UNKNOWN_MAC, self._address.packed)
@@ -137,7 +137,7 @@ def replying_mac(packet: bytes, address: IPv4Address) -> bytes | None:
 
 def _is_own(mac: bytes) -> bool:
     """Linux answers for an address on each of the board's interfaces in the same network."""
-    return any(netdevice.mac(name) == mac for name in netdevice.names())
+    return any(network.mac(name) == mac for name in network.interface_names())
 
 
 def open_socket(address: IPv4Address) -> socket.socket:

@@ -1,11 +1,10 @@
-"""Read this board's routes and network interfaces, and add or remove an IPv4 address.
+"""Read this board's routes, and add or remove an IPv4 address.
 
 A holder does so about once a second, so this calls the kernel and starts no `ip`.
-Sources: netdevice(7), rtnetlink(7).
+Source: rtnetlink(7).
 """
 
 import errno
-import fcntl
 import os
 import socket
 import struct
@@ -14,6 +13,8 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import NamedTuple
+
+from raftpi.system.network import interface_index
 
 ROUTES = Path("/proc/net/route")
 
@@ -26,11 +27,6 @@ NLM_F_CREATE = 0x400
 IFA_ADDRESS = 1
 IFA_LOCAL = 2
 IFA_CACHEINFO = 6
-SIOCGIFFLAGS = 0x8913
-SIOCGIFADDR = 0x8915
-SIOCGIFHWADDR = 0x8927
-SIOCGIFINDEX = 0x8933
-IFF_RUNNING = 0x40
 
 NLMSGHDR = struct.Struct("IHHII")  # length, type, flags, sequence number, port
 NLMSGERR = struct.Struct("i")  # 0, or a negative errno
@@ -38,12 +34,6 @@ IFADDRMSG = struct.Struct("BBBBI")  # family, length of the prefix, flags, scope
 RTATTR = struct.Struct("HH")  # length, type
 CACHEINFO = struct.Struct("IIII")  # preferred and valid lifetime, two time stamps
 LONGEST_ANSWER_BYTES = 4096
-# struct ifreq has the name of the interface, and then the answer.
-IFREQ = struct.Struct("40s")
-IFREQ_FLAGS = slice(16, 18)
-IFREQ_INDEX = slice(16, 20)
-IFREQ_MAC = slice(18, 24)
-IFREQ_ADDRESS = slice(20, 24)
 
 ADDRESS_BYTES = 4
 # With /32 an address has no route, so the board's own connections do not start from it.
@@ -65,31 +55,6 @@ def routes() -> tuple[Route, ...]:
     """Return the routes, in the order in which the kernel prefers them."""
     with ROUTES.open("rb", buffering=0) as table:
         return _parse_routes(table.readall())
-
-
-def names() -> list[str]:
-    """Return the names of all interfaces."""
-    return [name for _, name in socket.if_nameindex()]
-
-
-def has_link(interface: str) -> bool:
-    """Return whether the interface exists, is up, and has a carrier."""
-    answer = _ask(interface, SIOCGIFFLAGS)
-    if answer is None:
-        return False
-    return bool(int.from_bytes(answer[IFREQ_FLAGS], sys.byteorder) & IFF_RUNNING)
-
-
-def mac(interface: str) -> bytes | None:
-    """Return the MAC address of the interface, or None if the interface is gone."""
-    answer = _ask(interface, SIOCGIFHWADDR)
-    return None if answer is None else answer[IFREQ_MAC]
-
-
-def first_address(interface: str) -> IPv4Address | None:
-    """Return the first address of the interface, or None if it has none."""
-    answer = _ask(interface, SIOCGIFADDR)
-    return None if answer is None else IPv4Address(answer[IFREQ_ADDRESS])
 
 
 def add_address(interface: str, address: IPv4Address, lifetime_s: int) -> None:
@@ -128,15 +93,6 @@ def _parse_address(digits: str) -> IPv4Address:
     return IPv4Address(int(digits, 16).to_bytes(ADDRESS_BYTES, sys.byteorder))
 
 
-def _ask(interface: str, request: int) -> bytes | None:
-    """Return the struct ifreq with the kernel's answer, or None if it has none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as kernel:
-        try:
-            return fcntl.ioctl(kernel, request, IFREQ.pack(os.fsencode(interface)))
-        except OSError:
-            return None
-
-
 def _attribute(kind: int, value: bytes) -> bytes:
     return RTATTR.pack(RTATTR.size + len(value), kind) + value
 
@@ -145,10 +101,9 @@ def _request(
     kind: int, flags: int, interface: str, address: IPv4Address, attributes: bytes = b""
 ) -> None:
     """Send a request about an address, unless the interface is gone. Raises OSError."""
-    answer = _ask(interface, SIOCGIFINDEX)
-    if answer is None:
+    index = interface_index(interface)
+    if index is None:
         return
-    index = int.from_bytes(answer[IFREQ_INDEX], sys.byteorder)
     body = IFADDRMSG.pack(socket.AF_INET, PREFIX_BITS, 0, 0, index)
     body += _attribute(IFA_LOCAL, address.packed)
     body += _attribute(IFA_ADDRESS, address.packed)

@@ -8,9 +8,10 @@ from contextlib import closing
 import pytest
 
 from bench.wifi import CABLE, Network, address
-from raftpi.one_board.network import arp, netdevice
+from raftpi.one_board.network import arp
 from raftpi.one_board.network.address import Address
 from raftpi.system import clock
+from raftpi.system.network import has_link, mac
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.root
@@ -98,10 +99,10 @@ def test_the_second_interface_of_the_board_is_no_other_device(keeper):
         "link set cable up",
         "link set radio up",
     )
-    wait_until(lambda: netdevice.has_link("cable"))
+    wait_until(lambda: has_link("cable"))
     with listen("cable") as listener:
         keeper.keep()
-        assert wait_for_packet(listener, arp.REPLY) == netdevice.mac("radio")
+        assert wait_for_packet(listener, arp.REPLY) == mac("radio")
     keeper.keep()
     assert keeper.addresses("cable") == [address(11), ADDRESS]
     assert keeper.address.other_device is None
@@ -119,7 +120,7 @@ def test_it_stays_without_a_carrier_and_is_announced_when_that_returns(keeper):
         keeper.network.plug(BOARD)
         wait_until(keeper.address.has_link)
         keeper.keep()
-        assert wait_for_packet(listener, arp.REQUEST) == netdevice.mac("eth0")
+        assert wait_for_packet(listener, arp.REQUEST) == mac("eth0")
 
 
 def test_an_interface_that_is_gone_is_no_error(keeper):

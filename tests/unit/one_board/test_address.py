@@ -37,7 +37,7 @@ def route(interface, subnet, gateway="0.0.0.0", metric=0):
 
 
 class Kernel:
-    """Has the functions of `netdevice`, and is the ARP socket. `devices` answer each probe."""
+    """Has the functions for interfaces, and is the ARP socket. `devices` answer each probe."""
 
     def __init__(self):
         self.now_s = 100.0
@@ -49,7 +49,7 @@ class Kernel:
         self.sent = []
         self.unread = []
 
-    def names(self):
+    def interface_names(self):
         return list(MACS)
 
     def mac(self, interface):
@@ -59,7 +59,7 @@ class Kernel:
         return interface in self.linked
 
     def first_address(self, _):
-        return self.first
+        return self.first and str(self.first)
 
     def add_address(self, interface, _, lifetime_s):
         assert lifetime_s > 0
@@ -105,7 +105,9 @@ def kernel(monkeypatch, tmp_path):
         + route("eth0", "192.168.1.0/24", metric=100)
     )
     monkeypatch.setattr(netdevice, "ROUTES", table)
-    for name in ("names", "mac", "has_link", "first_address", "add_address", "remove_address"):
+    for name in ("interface_names", "mac", "has_link", "first_address"):
+        monkeypatch.setattr(f"raftpi.system.network.{name}", getattr(kernel, name))
+    for name in ("add_address", "remove_address"):
         monkeypatch.setattr(netdevice, name, getattr(kernel, name))
     monkeypatch.setattr(arp, "open_socket", lambda _: kernel)
     monkeypatch.setattr(clock, "now_us", lambda: round(kernel.now_s * 1e6))

@@ -34,3 +34,14 @@ def test_links_and_addresses_are_found() -> None:
 def test_without_avahi_nothing_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(network, "AVAHI_SOCKET", str(tmp_path / "missing"))
     assert network.ask_avahi(["pi1.local"], ["10.9.0.1"], 1.0) == {}
+
+
+def test_the_loopback_interface_is_described() -> None:
+    assert "lo" in network.interface_names()
+    assert (network.interface_index("lo"), network.mac("lo")) == (1, bytes(6))
+    assert (network.has_link("lo"), network.first_address("lo")) == (True, "127.0.0.1")
+
+
+def test_an_interface_that_is_gone_has_nothing() -> None:
+    assert (network.interface_index("gone0"), network.mac("gone0")) == (None, None)
+    assert (network.has_link("gone0"), network.first_address("gone0")) == (False, None)
