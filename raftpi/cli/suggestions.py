@@ -1,11 +1,8 @@
-"""What "did you mean" suggests for an unknown command or option.
+"""What "did you mean" suggests for an unknown command or option."""
 
-People type a suggestion without reading its help. So a question gets only a command that changes
-nothing, and a name that merely looks similar is not suggested.
-"""
+from collections.abc import Collection
 
-from collections.abc import Collection, Sequence
-from difflib import SequenceMatcher, get_close_matches
+from raftpi.system.wording import closest_name
 
 # What users of etcdctl, consul, redis-cli and others may type, and the same in raftpi.
 _OTHER_COMMANDS = {
@@ -25,7 +22,11 @@ _OTHER_COMMANDS = {
     "lease": "put --help",
     "elect": "lock --help",
     "session": "lock --help",
+    "keys *": "raftpi list",
     "endpoint": "status",
+    "health": "status",
+    "info": "status",
+    "ping": "status",
     "monitor": "status --watch",
     "members": "member list",
     "nodes": "member list",
@@ -35,6 +36,9 @@ _OTHER_COMMANDS = {
     "backups": "doctor",
     "service": "one-board --help",
     "job": "one-board --help",
+    "services": "status",
+    "jobs": "status",
+    "one-board status": "raftpi status",
     "start": "one-board start, or cluster start",
     "stop": "one-board stop, or cluster stop",
     "move": "one-board move",
@@ -49,56 +53,14 @@ _OTHER_OPTIONS = {
     "-http-addr": "--endpoints",
     "-recurse": "--prefix",
 }
-_QUESTIONS = (
-    *("status", "state", "stat", "stats", "info", "health", "ping", "check", "is-active"),
-    *("list", "ls", "ps", "top", "show", "get", "look", "describe", "inspect", "ttl"),
-    *("who", "where", "leader", "running", "services", "jobs", "report", "timetolive"),
-)
-# What answers a question that follows these words. For all others it is `raftpi status`.
-_ANSWERS = {
-    "raftpi": "status",
-    "raftpi cluster": "status",
-    "raftpi member": "list",
-    "raftpi upgrade": "status",
-    "raftpi keys": "show, or raftpi list",
-    "raftpi lease": "ttl or locks",
-    "raftpi kv": "get or list",
-    "raftpi elect": "locks",
-    "raftpi session": "locks",
-    "raftpi snapshot": "doctor",
-}
-# The word after these is a key, even if it looks like a question.
-_WITH_A_KEY = ("put", "get", "delete", "list", "export")
-_READING = ("member list", "locks", "doctor", "status --watch")
-_SHORTEST_ABBREVIATION = 3
 
 
-def meant_command(before: str, words: Sequence[str], known: Collection[str]) -> str | None:
-    """Return what to type for the unknown `words[0]`. `before` is like "raftpi member"."""
-    word = words[0].lower()
-    if word in known:
-        return word
-    if word == "help":
+def meant_command(before: str, word: str, known: Collection[str]) -> str | None:
+    """Return what to type for an unknown word. `before` is like "raftpi member"."""
+    if word.lower() == "help":
         return "--help"
-    if before == "raftpi" and word in _OTHER_COMMANDS:
-        other = _OTHER_COMMANDS[word]
-        is_question = len(words) > 1 and words[1].lower() in _QUESTIONS
-        if is_question and other not in _WITH_A_KEY and other not in _READING:
-            return _ANSWERS.get(f"{before} {word}", "status")
-        return other
-    for question in _QUESTIONS:
-        if question in known and question.startswith(word):
-            return question
-    answer = _ANSWERS.get(before, "raftpi status")
-    if _is_question(word, known):
-        return answer
-    if corrected := _corrected(word, list(known)):
-        return corrected
-    if _corrected(word, _QUESTIONS):
-        return answer
-    if before == "raftpi keys" and not word.isalpha():
-        return "raftpi list"  # `KEYS pattern` of Redis
-    return None
+    typed = f"{before} {word.lower()}".removeprefix("raftpi ")
+    return _OTHER_COMMANDS.get(typed) or closest_name(word, known)
 
 
 def meant_option(word: str, known: Collection[str]) -> str | None:
@@ -109,24 +71,5 @@ def meant_option(word: str, known: Collection[str]) -> str | None:
     if other in known:
         return other
     options = {option.lstrip("-"): option for option in known}
-    corrected = _corrected(word.strip("-").lower(), list(options))
-    return None if corrected is None else options[corrected]
-
-
-def _is_question(word: str, known: Collection[str]) -> bool:
-    """Return whether a word is or begins a question, or asks about an action, like "moved"."""
-    if any(question.startswith(word) for question in _QUESTIONS):
-        return True
-    return word.endswith(("s", "ed")) and word[:-1] in known
-
-
-def _corrected(word: str, names: Sequence[str]) -> str | None:
-    """Return the closest name that begins with the word, or differs from it in one letter."""
-    for name in get_close_matches(word, names):
-        if len(word) >= _SHORTEST_ABBREVIATION and name.startswith(word):
-            return name
-        blocks = SequenceMatcher(a=word, b=name).get_matching_blocks()
-        common_count = sum(block.size for block in blocks)
-        if max(len(word), len(name)) - common_count <= 1:
-            return name
-    return None
+    closest = closest_name(word.strip("-"), options)
+    return None if closest is None else options[closest]

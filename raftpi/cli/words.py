@@ -39,7 +39,7 @@ def parse_words(top: Parser, words: Sequence[str]) -> argparse.Namespace:
             parser.parse_known_args([word])  # prints the help or the version, and exits
             raise _unknown_option(parser, word)
         if word not in commands:
-            raise _unknown_command(parser, [word, *rest])
+            raise _unknown_command(parser, word)
         parser = commands[word]
     rest = options + rest
     if parser.takes_program:
@@ -167,10 +167,10 @@ def _unknown_option(parser: Parser, word: str) -> UsageError:
     return _unknown("option", name, meant_option(name, known), parser)
 
 
-def _unknown_command(parser: Parser, words: Sequence[str]) -> UsageError:
+def _unknown_command(parser: Parser, word: str) -> UsageError:
     from raftpi.cli.suggestions import meant_command
 
-    return _unknown("command", words[0], meant_command(parser.prog, words, parser.commands), parser)
+    return _unknown("command", word, meant_command(parser.prog, word, parser.commands), parser)
 
 
 def _unknown(what: str, word: str, meant: str | None, parser: Parser) -> UsageError:

@@ -13,6 +13,7 @@ from typing import Any
 
 from raftpi.config.schema import KEYS, MEMBER_SECTION, SECTIONS, ConfigKey, ValueType, shown
 from raftpi.errors import ConfigurationError
+from raftpi.system.wording import closest_name
 
 PREFIX = "RAFTPI_"
 MEMBERS = "RAFTPI_MEMBERS"
@@ -72,12 +73,11 @@ def misspelled(environment: Mapping[str, str]) -> tuple[str, ...]:
             continue
         if re.match(_OF_SERVICE, f"{variable}={text}"):
             continue
-        import difflib  # rarely needed; the daemon should not keep it in memory
-
         name = variable.removeprefix(PREFIX).upper()
         known = [one.removeprefix(PREFIX) for one in VARIABLES]
-        with_section = [one for one in known if one.partition("_")[2] == name]
-        close = with_section or difflib.get_close_matches(name, known, n=1, cutoff=0.8)
+        close = [one for one in known if one.partition("_")[2] == name]  # the section is missing
+        if not close and (closest := closest_name(name, known)):
+            close = [closest]
         is_setting = any(key.name == name.lower() for key in KEYS)
         if close or is_setting or name.partition("_")[0].lower() in SECTIONS:
             meant = " or ".join(PREFIX + one for one in close)

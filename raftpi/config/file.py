@@ -19,6 +19,7 @@ from raftpi.config.schema import MEMBER_SECTION, SECTIONS, keys_of, origin_of, s
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import Endpoint, parse_endpoint, parse_listen
 from raftpi.formats.toml_file import TOML_ENCODING
+from raftpi.formats.toml_tables import suggestion
 from raftpi.health import status_led
 from raftpi.raft.configuration import PROFILES, Timing
 
@@ -461,7 +462,7 @@ def _check_sections(document: dict[str, Any], problems: Problems) -> None:
         if name not in SECTIONS:
             if isinstance(value, dict | list):
                 problems.add(
-                    name, "", f"[{name}]: unknown section{_nearest(name, SECTIONS, '[{}]')}"
+                    name, "", f"[{name}]: unknown section{suggestion(name, SECTIONS, '[{}]')}"
                 )
             else:
                 problems.add(name, "", f"{name} is not in a section{_section_hint(name)}")
@@ -483,7 +484,7 @@ def _section_values(
         return values  # reported by _check_sections
     for name in table:
         if name not in keys:
-            hint = _nearest(name, tuple(keys), section + ".{}")
+            hint = suggestion(name, tuple(keys), section + ".{}")
             problems.add(section, name, f"{section}.{name}: unknown setting{hint}", occurrence)
     for name, key in keys.items():
         if name not in table:
@@ -625,15 +626,6 @@ def _value_warnings(value_bytes: int, timing: str) -> tuple[str, ...]:
         "heartbeats may wait while a board handles such a value: this node uses "
         f'"wifi" instead; "wired" allows up to {WIRED_VALUE_BYTES}',
     )
-
-
-def _nearest(name: str, known: tuple[str, ...], form: str) -> str:
-    import difflib  # only needed for mistakes; the daemon should not keep it in memory
-
-    close = difflib.get_close_matches(name.lower(), known, n=1, cutoff=0.5)
-    if close:
-        return f"; did you mean {form.format(close[0])}?"
-    return "; known: " + ", ".join(known)
 
 
 def _section_hint(name: str) -> str:

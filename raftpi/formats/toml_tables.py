@@ -2,6 +2,7 @@
 
 import re
 import tomllib
+from collections.abc import Collection
 from typing import Any
 
 from raftpi.errors import KeyProblem
@@ -36,9 +37,9 @@ def find_tables(
     ]
 
 
-def suggestion(name: str, known: Any) -> str:
-    """Return the end of a message about an unknown name: the nearest known one, or all."""
-    import difflib  # imported only for an error, because it would stay in memory
+def suggestion(name: str, known: Collection[str], form: str = "{}") -> str:
+    """Return the end of a message about an unknown name: the closest name in `form`, or all."""
+    from raftpi.system.wording import closest_name  # a client needs it only for an error
 
-    near = difflib.get_close_matches(name, known, n=1)
-    return f"; did you mean {near[0]}?" if near else f"; known: {', '.join(known)}"
+    meant = closest_name(name, known)
+    return f"; did you mean {form.format(meant)}?" if meant else f"; known: {', '.join(known)}"

@@ -13,6 +13,7 @@ from raftpi.raft.configuration import Configuration
 from raftpi.raft.messages import Hello
 from raftpi.raft.ready import Role, RoleChange
 from raftpi.storage.disk_space import OutOfSpace
+from raftpi.system.wording import join_names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -187,7 +188,7 @@ def members_silent(names: Sequence[str], spare_count: int) -> NodeEvent:
         consequence = f"{spare_count} more boards may fail before writes stop"
     return NodeEvent(
         text=(
-            f"has not heard {joined(names)} for a minute. {consequence}. "
+            f"has not heard {join_names(names)} for a minute. {consequence}. "
             "`sudo raftpi doctor` looks for the cause"
         ),
         severity="warning",
@@ -207,7 +208,7 @@ def cut_off(names: Sequence[str], silent_us: int) -> NodeEvent:
     """Warn that this node has no leader, and hears too few members to elect one."""
     return NodeEvent(
         text=(
-            f"is cut off: it has not heard {joined(names)} for {shown_duration(silent_us)}, "
+            f"is cut off: it has not heard {join_names(names)} for {shown_duration(silent_us)}, "
             "and refuses all writes. `sudo raftpi doctor` looks for the cause. "
             "`raftpi status` shows whether other boards have a leader"
         ),
@@ -217,11 +218,6 @@ def cut_off(names: Sequence[str], silent_us: int) -> NodeEvent:
 
 
 NO_LONGER_CUT_OFF = NodeEvent(text="is no longer cut off", fields={"topic": "connections"})
-
-
-def joined(names: Sequence[str]) -> str:
-    """Return names as "pi1", "pi1 and pi2" or "pi1, pi2 and pi3"."""
-    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
 
 
 def level_raised(level: int) -> NodeEvent:
