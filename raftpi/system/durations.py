@@ -6,9 +6,6 @@ HOUR_US = 3_600_000_000
 DAY_US = 24 * HOUR_US
 # `poll` takes its timeout in milliseconds, as a C int. That ends within the 25th day.
 LONGEST_POLL_S = 24 * 86_400
-# The sizes between which `plain_number` writes the digits of a number.
-_SMALLEST = 0.000_001
-_LARGEST = 10**12
 # The name of a unit, its length, and the number from which the next unit is used.
 _SHOWN_DURATIONS_US = (
     ("µs", 1, 1000),
@@ -29,20 +26,8 @@ def plain_number(number: float) -> str:
     """Return a number with up to six decimals, such as `2592000` or `0.5`.
 
     Use it instead of the format `g`, which gives large and small numbers an exponent.
-    A number that would have very many digits, or would be shown as 0, is described in words. It
-    may be any real number that a program passes, such as a Fraction or an int beyond all floats.
     """
-    if number == 0:  # also -0.0
-        return "0"
-    if number > _LARGEST:
-        return f"more than {_LARGEST}"
-    if number < -_LARGEST:
-        return f"less than {-_LARGEST}"
-    if 0 < number < _SMALLEST:
-        return f"less than {_SMALLEST:f}"
-    if -_SMALLEST < number < 0:
-        return "just below 0"
-    return f"{float(number):.6f}".rstrip("0").removesuffix(".")
+    return f"{float(number):z.6f}".rstrip("0").removesuffix(".")
 
 
 def rounded_number(number: float) -> str:

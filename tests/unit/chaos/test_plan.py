@@ -66,7 +66,7 @@ def test_an_object_that_is_no_plan_is_refused(values: dict[str, object]) -> None
     [
         (DrillPlan(drill="flood"), "no drill 'flood'; there are: kill-leader"),
         (DrillPlan(drill="kill", duration_s=61), "1 to 60 seconds, but this one would take 61"),
-        (DrillPlan(drill="kill", duration_s=1e300), "would take more than 1000000000000$"),
+        (DrillPlan(drill="kill", duration_s=1e15), "would take 1000000000000000$"),
         (DrillPlan(drill="kill", duration_s=float("nan")), "would take nan"),
         (DrillPlan(drill="kill-leader", nodes=(1,)), "kill-leader takes no nodes"),
         (DrillPlan(drill="kill", sides=((1,), (2,))), "kill takes no sides"),
