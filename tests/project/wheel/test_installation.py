@@ -83,12 +83,11 @@ def test_the_library_has_its_documentation(programs: Path) -> None:
 
 
 def test_the_dashboards_files_are_installed(programs: Path) -> None:
-    code = "import sys; from raftpi.web.application import static_file as get\n"
-    code += "print(get('vendor/uPlot.js')[1], get('none.js'))\n"
-    code += "sys.stdout.write(get('page.html')[0].decode())"
-    kind, page = run([programs / "python", "-c", code], cwd="/").split("\n", 1)
-    assert kind == "text/javascript; charset=utf-8 None"
-    assert page == (ROOT / "raftpi/web/static/page.html").read_text()
+    code = "from raftpi.web.dashboard_files import DIRECTORY; print(DIRECTORY)"
+    installed = Path(run([programs / "python", "-c", code], cwd="/").strip())
+    assert installed.is_relative_to(programs.parent.resolve())
+    for name in ("page.html", "vendor/uPlot.js"):
+        assert (installed / name).read_bytes() == (ROOT / "raftpi/web/static" / name).read_bytes()
 
 
 def test_a_release_on_a_board_is_compiled(programs: Path, wheel: Path, tmp_path: Path) -> None:

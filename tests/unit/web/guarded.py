@@ -104,6 +104,8 @@ class GuardedGateway:
         exchange = Exchange()
         self.tasks.append(asyncio.create_task(self.app(scope, receive, exchange.send)))
         await settle()
+        if path == "/" or path.startswith("/static/"):
+            await self.tasks[-1]  # starlette looks for the file in a thread
         if self.tasks[-1].done():
             self.tasks[-1].result()
         return exchange

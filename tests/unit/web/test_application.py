@@ -1,16 +1,20 @@
 """The HTTP interface with a simulated cluster, and the files of the dashboard."""
 
 import asyncio
+import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
+from starlette.applications import Starlette
 from starlette.testclient import TestClient
 from starlette.types import Message
 
 from raftpi.command import Listing, Query
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable
 from raftpi.web.application import make_application
+from raftpi.web.dashboard_files import DIRECTORY, dashboard_routes
 from raftpi.web.endpoint import CALL_COUNT
 from tests.support.fake_cluster import FakeCluster
 from tests.support.fake_feeds import make_status
@@ -142,7 +146,46 @@ def test_files_are_compressed_if_the_client_accepts_it(http: TestClient) -> None
     assert "content-encoding" not in plain.headers
 
 
-@pytest.mark.parametrize("name", ["nothing.js", "..%2fapplication.py", "%2fetc%2fpasswd", ""])
+def test_a_file_of_another_release_is_sent_although_time_and_size_are_the_same(
+    tmp_path: Path,
+) -> None:
+    def install(text: str) -> None:
+        (tmp_path / "page.html").write_text(text)
+        os.utime(tmp_path / "page.html", (0, 0))
+
+    with TestClient(Starlette(routes=dashboard_routes(tmp_path))) as http:
+        install("one")
+        first = http.get("/")
+        assert first.headers["cache-control"] == "no-cache"
+        install("two")
+        since = {"If-Modified-Since": "Fri, 01 Jan 2100 00:00:00 GMT"}
+        for headers in (since, {**since, "If-None-Match": first.headers["etag"]}):
+            assert http.get("/", headers=headers).text == "two"
+
+
+def test_each_kind_of_file_has_its_media_type(http: TestClient) -> None:
+    found = {
+        path.suffix: http.head(f"/static/{path.relative_to(DIRECTORY)}").headers["content-type"]
+        for path in DIRECTORY.rglob("*.*")
+    }
+    assert found == {
+        ".css": "text/css; charset=utf-8",
+        ".html": "text/html; charset=utf-8",
+        ".js": "text/javascript; charset=utf-8",
+        ".svg": "image/svg+xml",
+        ".LICENSE": "text/plain; charset=utf-8",
+    }
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("nothing.js", "", "vendor", "main.js/x", "main%00.js"),
+        *("..%2fapplication.py", "%2fetc%2fpasswd"),
+        pytest.param(f"{DIRECTORY}/main.js", id="absolute"),
+        pytest.param("x" * 300, id="too long"),
+    ],
+)
 def test_only_files_of_the_dashboard_can_be_read(http: TestClient, name: str) -> None:
     assert http.get(f"/static/{name}").status_code == 404
 
