@@ -5,7 +5,6 @@ lists more items. The values of some keys may differ in one direction, so that m
 before.
 """
 
-import re
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
@@ -16,16 +15,8 @@ LIMITS_ABOVE = ("maximum", "maxLength")
 REQUIRED = "required"
 # The key of a JSON schema for several forms.
 CHOICE = "anyOf"
-# Wrong results of a release. A transaction without a body succeeded, and did nothing.
-CORRECTED = ("/v1/transaction / post / required: body is new",)
-# Patterns of a release, each with all the texts that it allows.
-PATTERNS = {
-    "^[1-9][0-9]{0,2}(ms|s|m|h)$": [
-        f"{number}{unit}" for number in range(1, 1000) for unit in ("ms", "s", "m", "h")
-    ],
-}
 # Here a running cluster gives null for what it has not measured or heard yet.
-MEASURED = (" / wear / ", " / report / ", " / peer_delay_us", "GET /v1/events / ")
+MEASURED = (" / wear / ", " / report / ", " / peer_delay_us")
 
 
 def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -> Iterator[str]:
@@ -37,7 +28,7 @@ def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -
     lost_in = partial(lost, is_live=is_live)
     are_objects = isinstance(released, dict) and isinstance(today, dict)
     if are_objects and CHOICE in today.keys() - released.keys():
-        # New parameters may ask for another answer. test_program.py checks the answers themselves.
+        # New parameters may ask for another answer. Other tests check the answers themselves.
         common = {name: value for name, value in today.items() if name != CHOICE}
         forms = [common, *today[CHOICE]]
         yield from min([list(lost_in(released, form, where)) for form in forms], key=len)
@@ -47,8 +38,7 @@ def lost(released: Any, today: Any, where: str = "", *, is_live: bool = False) -
             if name not in today:
                 yield f"{place}: missing"
             elif name == REQUIRED:
-                added = [f"{place}: {new} is new" for new in today[name] if new not in value]
-                yield from (text for text in added if not text.endswith(CORRECTED))
+                yield from (f"{place}: {new} is new" for new in today[name] if new not in value)
             elif not _is_wider(name, value, today[name]):
                 yield from lost_in(value, today[name], place)
     elif isinstance(released, list) and isinstance(today, list) and len(released) <= len(today):
@@ -68,8 +58,6 @@ def _may_be_unknown(released: Any, where: str) -> bool:
 def _is_wider(name: str, released: Any, today: Any) -> bool:
     if name == "words":  # a required argument may become optional
         return (released, today) == (1, "?")
-    if name == "pattern" and isinstance(released, str) and released in PATTERNS:
-        return all(re.search(today, text) for text in PATTERNS[released])
     if name in LIMITS_BELOW:
         return bool(today <= released)
     return bool(name in LIMITS_ABOVE and today >= released)

@@ -7,7 +7,7 @@ belong to the tests and stay.
 import argparse
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import fields
-from typing import Any
+from typing import Any, get_args
 
 from prometheus_client.core import Metric
 
@@ -61,6 +61,8 @@ from raftpi.transport.client_protocol import (
     QueryRequest,
     RejectedReply,
     RenewRequest,
+    Reply,
+    Request,
     StateRequest,
     StatusRequest,
     StreamReply,
@@ -79,7 +81,14 @@ from raftpi.transport.client_protocol import (
     unpack_reply,
     unpack_request,
 )
-from raftpi.transport.peer_protocol import ClusterNotice, FramePacker, pack_frame, unpack_frame
+from raftpi.transport.peer_protocol import (
+    ClusterNotice,
+    CommitNotice,
+    FrameMessage,
+    FramePacker,
+    pack_frame,
+    unpack_frame,
+)
 from raftpi.web.application import ENDPOINTS
 from raftpi.web.endpoint import description
 from raftpi.web.metrics import node_metrics
@@ -102,6 +111,7 @@ BETWEEN_NODES: dict[str, type] = {
     "request read index response": RequestReadIndexResponse,
     "member report": MemberReport,
     "cluster notice": ClusterNotice,
+    "commit notice": CommitNotice,
     "link probe": LinkProbe,
 }
 REQUESTS: dict[str, type] = {
@@ -131,6 +141,8 @@ REPLIES: dict[str, type] = {
     "uncertain": UnknownOutcomeReply,
     "stream": StreamReply,
 }
+# Every class that is sent as a frame, whether the tables above have it or not.
+FRAMES: tuple[type, ...] = get_args(FrameMessage | Request | Reply)
 PARTS: dict[str, type] = {
     "entry": LogEntry,
     "configuration": Configuration,

@@ -159,7 +159,7 @@ STATE_PAGES: dict[str, object] = {
 }
 
 BUCKETS = (0, 7, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1)
-# Every field of the first release has another value than its default.
+# Every field has another value than its default.
 FULL_STATUS = NodeStatus(
     id=1,
     name="küche",
@@ -183,7 +183,7 @@ FULL_STATUS = NodeStatus(
     alive_count=2,
     voter_count=3,
     needs_person="the disk is full",
-    version="0.1.0",
+    version="1.2.3",
     pid=4711,
     uptime_us=90_000_000,
     timing="wired",
@@ -197,6 +197,7 @@ FULL_STATUS = NodeStatus(
             heard_us_ago=20_000,
             match_index=69_999,
             delay_us=900,
+            silence_us=20_000,
         ),
         PeerStatus(
             id=3,
@@ -236,15 +237,12 @@ FULL_STATUS = NodeStatus(
         passed_us_ago=7,
         rot_count=1,
         last_rot="log, segment 4",
+        unacknowledged_count=2,
     ),
     counters={"garbage from peers": 4, "": 0},
     chaos=True,
     mischief="drops what comes from pi2",
     pre_vote_count=5,
-)
-# The same for the fields that release 67c7934 added.
-LEVEL_2_STATUS = replace(
-    FULL_STATUS,
     data_bytes=61_000_000,
     data_limit_bytes=64_000_000,
     level=2,
@@ -258,29 +256,16 @@ LEVEL_2_STATUS = replace(
     longest_ttl_ms=70_000,
     backup_us_ago=3_600_000_000,
     backup_count=4,
-)
-# And for those that release 814cf27c added.
-STATUS_OF_0_2 = replace(
-    LEVEL_2_STATUS,
     lock_pause_us=16_000_000,
     committed_voter=True,
     in_doubt=True,
     reaches_leader=False,
     caught_up_us_ago=70_000,
     last_term=3,
-)
-# And for those that release 9fcdb11e added.
-STATUS_OF_0_3 = replace(
-    STATUS_OF_0_2,
     access={"keys": "0a1b", "rights": "2c3d", "tokens": "invalid"},
     configured_timing="wifi",
     data_in_memory=True,
     replaced_clusters=("00000000000000ff",),
-)
-# And for those that release e4dc36eb added.
-STATUS_OF_0_4 = replace(
-    STATUS_OF_0_3,
-    scrub=replace(STATUS_OF_0_3.scrub, unacknowledged_count=2),
     silent_at_least=False,
     backup_expected_us=70_000,
     backup_failure="no directory",
@@ -297,33 +282,18 @@ STATUS_OF_0_4 = replace(
         can_send=True,
         message_number=4,
         message_digest="4e5f",
-    ),
-)
-# And for those that release 2e15bc38 added.
-STATUS_OF_0_5 = replace(
-    STATUS_OF_0_4,
-    recent_failover_count=2,
-    crash_count=4,
-    unreached=("pi3",),
-    problems=(ProblemStatus(id="no_holder:heater", reason="nobody holds it", remedy="start it"),),
-    change_numbers={"küche": 3, "pi2": 70_000},
-)
-# And for those that release 7891ff25 added.
-STATUS_OF_0_6 = replace(
-    STATUS_OF_0_5,
-    report=replace(
-        STATUS_OF_0_5.report,
         entries_digest="6a7b",
         service_names=("dns", "heater"),
         job_names=("lights",),
         written_s=1_763_000_000,
         utc_offsets_s=(-18_000, -14_400),
     ),
-)
-# And for those that 0.9.0 added.
-STATUS_OF_0_9 = replace(
-    STATUS_OF_0_6,
-    peers=tuple(replace(peer, silence_us=20_000) for peer in STATUS_OF_0_6.peers),
+    recent_failover_count=2,
+    crash_count=4,
+    unreached=("pi3",),
+    problems=(ProblemStatus(id="no_holder:heater", reason="nobody holds it", remedy="start it"),),
+    change_numbers={"küche": 3, "pi2": 70_000},
+    has_caught_up=True,
     commit_wait_us=31_000_000,
     certificate_life_us=90_000,
 )
@@ -342,13 +312,12 @@ BARE_STATUS = NodeStatus(
     applied_index=0,
     durable_index=0,
 )
+RUNNING_STATUS = replace(BARE_STATUS, condition="running", committed_voter=True, caught_up_us_ago=0)
 # One node for each meaning of the status LED, but for the red of one that is silent.
 SHOWN_STATUSES = [
     FULL_STATUS,
     *(
-        replace(
-            BARE_STATUS, id=node_id, name=f"pi{node_id}", **({"condition": "running"} | changes)
-        )
+        replace(RUNNING_STATUS, id=node_id, name=f"pi{node_id}", **changes)
         for node_id, changes in enumerate(
             (
                 {"role": "leader", "leader": 2, "lease_us": 100_000},
@@ -367,13 +336,6 @@ SHOWN_STATUSES = [
 STATUSES: dict[str, object] = {
     "every field": FULL_STATUS,
     "a fresh node": BARE_STATUS,
-    "every field of level 2": LEVEL_2_STATUS,
-    "every field of 0.2.0": STATUS_OF_0_2,
-    "every field of 0.3.0": STATUS_OF_0_3,
-    "every field of 0.4.0": STATUS_OF_0_4,
-    "every field of 0.5.0": STATUS_OF_0_5,
-    "every field of 0.6.0": STATUS_OF_0_6,
-    "every field of 0.9.0": STATUS_OF_0_9,
 }
 TIMES: dict[str, object] = {
     "times of an entry": EntryTimes(

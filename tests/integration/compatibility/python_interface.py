@@ -1,12 +1,16 @@
-"""Describe public Python in the form that `comparison.lost` compares."""
+"""Describe what the Python reference shows, in the form that `comparison.lost` compares."""
 
-import enum
+import builtins
 import importlib
 import inspect
 import types
 import typing
-from collections.abc import Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Coroutine, Iterator, Mapping
 from typing import Any
+
+from raftpi.client import AsyncClient, Client
+from raftpi.testing import Cluster
+from tests.project.docs import python_reference as reference
 
 # The methods behind `with`, `==`, `set()` and the like, where a class has its own.
 SPECIAL = (
@@ -17,47 +21,48 @@ KEYWORDS = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_O
 POSITIONS = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.POSITIONAL_ONLY)
 
 
-def describe_python(paths: Iterable[str]) -> dict[str, Any]:
-    """Describe what is found under these import paths, like `raftpi.client.Client`."""
-    # A class with several paths is known by the last one, so their order must be fixed.
-    found = dict(_resolved(sorted(paths)))
-    # Whatever is taken or returned must be the very class that stands under the path.
-    classes = {thing: path for path, thing in found.items() if isinstance(thing, type)}
-    return {path: _describe(thing, classes) for path, thing in found.items()}
+def describe_python() -> dict[str, Any]:
+    """Describe each class and function under its title in the reference, wherever it is defined."""
+    things = {
+        *reference.EXPORTED.values(),
+        *reference.data_types(),
+        *reference.exceptions(),
+        Cluster,
+    }
+    found = {reference.title(thing): thing for thing in sorted(things, key=reference.title)}
+    classes = {thing: title for title, thing in found.items() if isinstance(thing, type)}
+    return {
+        title: {"import from": _modules_of(thing)}
+        | (_describe_class if thing in classes else _describe_call)(thing, classes)
+        for title, thing in found.items()
+    }
 
 
-def _resolved(paths: Iterable[str]) -> Iterator[tuple[str, Any]]:
-    for path in paths:
-        module, _, name = path.rpartition(".")
-        try:
-            yield path, getattr(importlib.import_module(module), name)
-        except (ImportError, AttributeError):
-            continue
-
-
-def _describe(thing: Any, classes: Mapping[type, str]) -> dict[str, Any]:
-    if isinstance(thing, type):
-        return _describe_class(thing, classes)
-    if inspect.isroutine(thing):
-        return _describe_call(thing, classes)
-    if isinstance(thing, types.UnionType):
-        return {"one of": {one.__name__: True for one in typing.get_args(thing)}}
-    return {"value": repr(thing)} if isinstance(thing, int | str | tuple) else {}
+def _modules_of(thing: Any) -> dict[str, bool]:
+    """Return the public modules that export or define a class or a function."""
+    return {
+        module: True
+        for module in (*reference.PUBLIC_MODULES, "raftpi.testing")
+        if getattr(importlib.import_module(module), thing.__name__, None) is thing
+        and (module in ("raftpi.client", "raftpi.testing", thing.__module__))
+    }
 
 
 def _describe_class(thing: type, classes: Mapping[type, str]) -> dict[str, Any]:
-    if issubclass(thing, enum.Enum):
-        return {"members": {member.name: member.value for member in thing}}
     own = [base for base in thing.__mro__ if base.__module__.startswith("raftpi")]
-    names = sorted({name for base in own for name in vars(base) if not name.startswith("_")})
-    has_init = not issubclass(thing, Exception) or any("__init__" in vars(base) for base in own)
+    bases = [
+        base for base in thing.__mro__[1:] if base in classes or base.__name__ in vars(builtins)
+    ]
+    is_made_by_programs = thing in (Client, AsyncClient) or (
+        thing in reference.data_types() and reference.is_argument(thing)
+    )
     return {
-        "is a": {base.__name__: True for base in thing.__mro__[1:]},
-        # Of exceptions without an __init__ of their own, Python knows no parameters.
-        "made with": _describe_call(thing, classes) if has_init else {},
-        "attributes": {
-            name: _describe_attribute(inspect.getattr_static(thing, name), classes)
-            for name in names
+        "is a": {base.__name__: True for base in bases},
+        "made with": _describe_call(thing, classes) if is_made_by_programs else {},
+        "attributes": {name: {} for name in reference.fields(thing)}
+        | {
+            name: _describe_call(member, classes) if isinstance(member, types.FunctionType) else {}
+            for name, member in reference.members(thing).items()
         },
         "special": {
             name: True for name in SPECIAL if any(vars(base).get(name) is not None for base in own)
@@ -65,17 +70,13 @@ def _describe_class(thing: type, classes: Mapping[type, str]) -> dict[str, Any]:
     }
 
 
-def _describe_attribute(attribute: Any, classes: Mapping[type, str]) -> dict[str, Any]:
-    if isinstance(attribute, types.FunctionType):
-        return _describe_call(attribute, classes)
-    if isinstance(attribute, int | str):
-        return {"value": repr(attribute)}
-    return {}
-
-
 def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]:
     """Describe the parameters of a function: all calls that worked before must still work."""
-    parameters = inspect.signature(function).parameters.values()
+    parameters = [
+        one
+        for one in inspect.signature(function).parameters.values()
+        if not reference.INTERNAL.fullmatch(one.name)
+    ]
     described: dict[str, Any] = {
         "positions": {
             str(at): one.name for at, one in enumerate(parameters) if one.kind in POSITIONS
@@ -92,10 +93,10 @@ def _describe_call(function: Any, classes: Mapping[type, str]) -> dict[str, Any]
         described["is a coroutine"] = True
     called = function.__init__ if isinstance(function, type) else function
     # Names that a module imports for type checkers only are missing among its own.
-    names = {path.rpartition(".")[2]: one for one, path in classes.items()}
+    names = {title: one for one, title in classes.items()}
     hints = typing.get_type_hints(called, names | getattr(called, "__globals__", {}))
     named = {one for hint in hints.values() for one in _classes_in(hint)}
-    return described | {"types": {path: True for one, path in classes.items() if one in named}}
+    return described | {"types": {title: True for one, title in classes.items() if one in named}}
 
 
 def _default(value: object) -> str:

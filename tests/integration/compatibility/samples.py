@@ -1,6 +1,6 @@
 """Samples of everything that is packed into bytes, with unusual values too.
 
-The names are the keys of released/bytes.json.
+The names are the keys of bytes.json in the folder of the last release.
 """
 
 from collections.abc import Callable

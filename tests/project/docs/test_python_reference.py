@@ -8,10 +8,11 @@ from importlib import import_module
 import pytest
 
 from raftpi import client, errors
-from tests.integration.compatibility.public_types import INTERNAL, PUBLIC_MODULES
 from tests.project.docs.python_reference import (
+    INTERNAL,
     MAIN,
     PAGE,
+    PUBLIC_MODULES,
     async_form,
     data_types,
     members,

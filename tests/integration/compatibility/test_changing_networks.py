@@ -1,4 +1,4 @@
-"""Programs that worked with 0.3.0 and failed with 0.4.0, although no interface had changed."""
+"""Programs keep working when a board is replaced or restarted, and on a slow link."""
 
 import asyncio
 import json
@@ -126,7 +126,6 @@ def test_a_command_leaves_a_replaced_board(replaced):
 
 
 def test_a_running_client_leaves_a_replaced_board(replaced):
-    """This failed with 0.3.0 too."""
     *_, running = replaced
     assert running.communicate("running\n")[0] == "running\n"
 

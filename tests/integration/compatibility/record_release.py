@@ -1,22 +1,29 @@
-"""Write the folder of the newest release in `released/`: what that release does.
+"""Record the last release: write its folder in `released/`.
 
-Add its commit to `VERSIONS` and `OPTIONS`, write its `raftpi.toml` and `program.py`, and add
-samples for what is new. Then run this with the code of the release, and copy the folder back:
+Do this after a release, before the product or its manual changes:
 
-    mkdir -p /tmp/release/tests/integration
-    git archive COMMIT | tar -x -C /tmp/release --exclude=tests/integration/compatibility
-    cp -r tests/integration/compatibility /tmp/release/tests/integration
-    cd /tmp/release && PYTHONPATH=. python -m tests.integration.compatibility.write_released
+1. Add the release's commit to `VERSIONS` in versions.py.
+2. Make its folder VERSION-COMMIT. Copy `raftpi.toml` from the release before, and add the new
+   settings. Add what the manual teaches anew to the tests here, and new JSON to outputs.py.
+3. Run `.venv/bin/python -m tests.integration.compatibility.record_release`. It names each frame or
+   field that still needs a sample.
+4. Delete the JSON documents that it wrote for the release before.
 
-Then delete the JSON documents of the release before, but never its stored data.
+It writes the JSON documents, and this stored data, unless that exists. The keys protect nothing.
 
-Some releases also have files that were made once, with their commands. The keys protect nothing.
+- cluster.zip: a node with snapshots, a log, leases and locks
+- backup.jsonl.gz, export.jsonl: three keys of that cluster
+- keys.zip: the key of a client, its trusted.toml, and a token of the gateway
+
+A release that stores something new also gets a file with that, made once with its commands:
 
 - access.zip: settings, keys, rights and tokens of a single node, and a backup
 - firmware.zip: settings and flash of three members
 - inventory.json: the boards' copy of an inventory that sets every variable, from the role's filter
 - monitored.zip: a cluster of three with its keys, known addresses, ages of leases, damage that the
   scrub has found, and the state of the notifier
+- program/: a cluster of three with a backup and an export, which its program.py opens. The node pi3
+  has no snapshot, and applies a deletion of the empty prefix
 - restored.zip: a cluster of three that was restored from a backup. That of 9fcdb11e then changed
   its timing, so its settings name another one than its log
 - services.zip: a cluster of three with jobs, a held lock, counted crashes and an unreported outage,
@@ -27,32 +34,35 @@ Some releases also have files that were made once, with their commands. The keys
   its settings still name, and stops of a known and of an unknown name
 - wishes.zip: a cluster of three with stops, a start, a counted return, a job that failed on two
   boards and rare crashes, the mode of a followed file, and /etc of a board with `prefer`
-
-The stored data of a release never changes.
 """
 
 import json
 import re
 import shutil
+import subprocess
+import sys
 import tempfile
 import zipfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from dataclasses import MISSING, fields, is_dataclass
 from pathlib import Path
 from typing import Any
 
 from raftpi.client import Client
 from raftpi.command import Delete, Put
 from raftpi.coordination import Lock, Transaction
-from tests.integration.compatibility.live import OPTIONS, described
-from tests.integration.compatibility.public_types import public_python
+from tests.integration.compatibility.internals import FRAMES
+from tests.integration.compatibility.manual import SHOWN_PART
+from tests.integration.compatibility.outputs import outputs
 from tests.integration.compatibility.records import write_record
 from tests.integration.compatibility.samples import CODECS, SAMPLES
 from tests.integration.compatibility.today import DOCUMENTS
-from tests.integration.compatibility.versions import RELEASES, TODAY, folder_of
+from tests.integration.compatibility.user import running_cluster
+from tests.integration.compatibility.versions import LAST, ROOT, TODAY, folder_of
 
-COMMIT = RELEASES[-1]
-FOLDER = folder_of(COMMIT)
+FOLDER = folder_of(LAST)
+# What is recorded comes from these.
+PRODUCT = ("raftpi", "ansible", "systemd", "docs", "README.md")
 DAY_MS = 86_400_000
 # So small that a few hundred keys fill several segments and make two snapshots.
 SMALL_VALUES = """\
@@ -79,16 +89,28 @@ def packed() -> Any:
     return found
 
 
-@contextmanager
-def cluster(*options: str) -> Iterator[Path]:
-    """A running cluster."""
-    with tempfile.TemporaryDirectory() as folder:
-        directory = Path(folder, "cluster")
-        TODAY.raftpi("cluster", "start", "--dir", str(directory), *options)
-        try:
-            yield directory
-        finally:
-            TODAY.raftpi("cluster", "stop", "--dir", str(directory))
+def instances_in(value: Any) -> Iterator[Any]:
+    """Yield every instance of a dataclass in a sample, at any depth."""
+    if is_dataclass(value):
+        yield value
+        value = tuple(getattr(value, field.name) for field in fields(value))
+    if isinstance(value, tuple):
+        for part in value:
+            yield from instances_in(part)
+
+
+def without_sample() -> list[str]:
+    """Return the frames that have no sample, and the fields that only ever have their default."""
+    samples = tuple(sample for named in SAMPLES.values() for sample in named.values())
+    instances = list(instances_in(samples))
+    kinds = {type(one) for one in instances}
+    missing = [kind.__name__ for kind in FRAMES if kind not in kinds]
+    for kind in kinds:
+        for field in fields(kind):
+            default = field.default if field.default_factory is MISSING else field.default_factory()
+            if all(getattr(one, field.name) == default for one in instances if type(one) is kind):
+                missing.append(f"{kind.__name__}.{field.name}")
+    return sorted(missing)
 
 
 def grant_leases(client: Client, prefix: str) -> list[dict[str, Any]]:
@@ -111,7 +133,7 @@ def grant_leases(client: Client, prefix: str) -> list[dict[str, Any]]:
 
 def write_stored_cluster() -> None:
     """Store the directory of pi1, after it was in a cluster with pi2."""
-    with cluster("--nodes", "2", "--no-web") as directory:
+    with running_cluster("--nodes", "2", "--no-web") as directory:
         where = ("--dir", str(directory))
         TODAY.raftpi("cluster", "stop", *where)
         for home in directory.glob("pi*"):
@@ -165,18 +187,20 @@ def write_keys() -> None:
 
 
 def main() -> None:
-    """Write all files."""
-    write_record(COMMIT, "bytes", packed())
-    write_record(COMMIT, "python", public_python())
-    for name, describe in DOCUMENTS.items():
-        write_record(COMMIT, name, describe())
-    write_keys()
-    write_stored_cluster()
-    for commit in OPTIONS:
-        with cluster(*OPTIONS[commit]) as directory:
-            live = described(commit, directory)
-            assert live.pop("http") == DOCUMENTS["http"]()
-            write_record(COMMIT, f"live-{commit}", live)
+    """Write all files, if the working tree has the product of the release."""
+    if subprocess.run(["git", "diff", "--quiet", LAST, "--", *PRODUCT], cwd=ROOT).returncode:
+        sys.exit(f"The product or its manual differs from the release {LAST}.")
+    if missing := without_sample():
+        sys.exit(f"Add samples for: {', '.join(missing)}")
+    documents = {"bytes": packed()} | {name: describe() for name, describe in DOCUMENTS.items()}
+    with running_cluster("--chaos"):
+        documents["outputs"] = outputs()
+    for name, document in documents.items():
+        write_record(LAST, name, SHOWN_PART[name](document) if name in SHOWN_PART else document)
+    if not (FOLDER / "keys.zip").exists():
+        write_keys()
+    if not (FOLDER / "cluster.zip").exists():
+        write_stored_cluster()
 
 
 if __name__ == "__main__":
