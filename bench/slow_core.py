@@ -19,7 +19,7 @@ from pathlib import Path
 
 from bench import slow_sync
 from bench.slow_sync import ALLOW, JUMP_IF_EQUAL, LOAD, NOTIFY, NUMBER_OFFSET, RETURN
-from raftpi.local_cluster.pidfd import open_process
+from raftpi.system.process_control import open_process
 
 _, FSYNC, FDATASYNC, PWRITEV2 = slow_sync.CALLS["x86_64"]
 POLL = 7

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from raftpi.local_cluster.pidfd import open_process
+from raftpi.system.process_control import open_process
 
 # The numbers of seccomp, fsync, fdatasync and pwritev2.
 CALLS = {"x86_64": (317, 74, 75, 328), "aarch64": (277, 82, 83, 287)}

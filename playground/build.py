@@ -66,6 +66,7 @@ LEFT_OUT = (
     *(f"one_board/{name}.py" for name in ("entries", "record_file")),
     *(f"one_board/report/{name}.py" for name in ("comparison", "job_problems", "problems")),
     *(f"system/{name}.py" for name in ("certificate", "json_log", "mounts", "shell_command")),
+    *(f"system/{name}.py" for name in ("process", "process_control")),
     *(f"system/{name}.py" for name in ("damage_record", "permissions", "systemctl", "voltage")),
     *(f"client/io/{name}.py" for name in ("attempts", "connection")),
     *(f"client/tools/{name}.py" for name in ("cluster_monitor", "comparison", "member_steps")),

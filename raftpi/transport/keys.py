@@ -15,7 +15,7 @@ import re
 import stat
 import tomllib
 from copy import copy
-from dataclasses import field, fields
+from dataclasses import asdict, field, fields
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,7 +23,7 @@ import zmq
 
 from raftpi.errors import KeyProblem
 from raftpi.formats.endpoint import normal_endpoint
-from raftpi.formats.toml_file import TOML_ENCODING
+from raftpi.formats.toml_file import TOML_ENCODING, format_table
 from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
 from raftpi.frozen import frozen_dataclass
 from raftpi.system.durable_file import replace_file, set_mode, sync_directory
@@ -85,10 +85,8 @@ def is_public_key(value: object) -> bool:
 
 def format_key(pair: KeyPair) -> str:
     """Return the text of a key file."""
-    return (
-        "# raftpi key; secret: never copy it to another machine\n"
-        f'public = "{pair.public}"\nsecret = "{pair.secret}"\n'
-    )
+    head = "# raftpi key; secret: never copy it to another machine\n"
+    return head + format_table("", public=pair.public, secret=pair.secret)
 
 
 def write_key(
@@ -382,22 +380,13 @@ def write_trust(path: Path, trust: Trust) -> bool:
 
 def format_trust(trust: Trust) -> str:
     """Return the text of a trusted.toml."""
-    lines = [
-        "# The public keys of all accepted nodes and clients. Nothing here is secret.",
-        "# The same on every board; after a change: systemctl reload raftpi",
-        "",
-    ]
-    for node in trust.nodes:
-        lines += _format_table("node", node)
-    for client in trust.clients:
-        lines += _format_table("client", client)
-    return "\n".join(lines)
-
-
-def _format_table(name: str, row: TrustedNode | TrustedClient) -> list[str]:
-    values = [(f.name, getattr(row, f.name)) for f in fields(row)]
-    body = [f'{k} = "{v}"' if isinstance(v, str) else f"{k} = {v}" for k, v in values]
-    return [f"[[{name}]]", *body, ""]
+    head = (
+        "# The public keys of all accepted nodes and clients. Nothing here is secret.\n"
+        "# The same on every board; after a change: systemctl reload raftpi\n"
+    )
+    nodes = [format_table("[[node]]", **asdict(node)) for node in trust.nodes]
+    clients = [format_table("[[client]]", **asdict(client)) for client in trust.clients]
+    return "\n".join([head, *nodes, *clients])
 
 
 def _parse_table(kind: type[Any], table: object, where: str) -> Any:

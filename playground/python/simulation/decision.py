@@ -27,6 +27,7 @@ from raftpi.raft.messages import (
 from raftpi.raft.ready import Ready, Role
 from raftpi.raft.roles import believes_leader_exists
 from raftpi.raft.state import ProgressState, ReplicaState
+from raftpi.system.wording import join_names
 
 # More nodes than these are counted, not named.
 MAX_NAME_COUNT = 4
@@ -58,7 +59,7 @@ def listed(names: Sequence[str]) -> str:
     """Return "pi1, pi2 and pi3", or "5 nodes"."""
     if len(names) > MAX_NAME_COUNT:
         return f"{len(names)} nodes"
-    return " and ".join(filter(None, [", ".join(names[:-1]), names[-1]]))
+    return join_names(names)
 
 
 @dataclass(slots=True)
