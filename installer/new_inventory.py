@@ -41,7 +41,7 @@ def create(session: Session) -> None:
     boards = session.log_in([session.temporary_inventory(hosts)])
     login.wait_until_ready(session.ansible, boards, IF_LOST_WITHOUT_INVENTORY)
     if any(board.is_installed for board in boards):
-        _rebuild_inventory(session, session.ansible.describe(boards))
+        _rebuild_inventory(session, session.describe(boards))
         return
     # The inventory comes last, so that a run that finds one has the key and the token too.
     client, tokens = credentials.new_client(), credentials.free_tokens_path()

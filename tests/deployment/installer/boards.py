@@ -7,7 +7,7 @@ from installer.board import from_result
 from installer.state import from_description
 
 NOW_S = 1_800_000_000
-RELEASE = "0.4.0-aaaa"
+RELEASE = "0.10.0-aaaa"
 LAPTOP = {"name": "laptop", "role": "admin", "public": "first"}
 RUNNING = {"UnitFileState": "enabled", "ActiveState": "active"}
 

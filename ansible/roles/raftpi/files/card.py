@@ -6,6 +6,7 @@ that remove a board or recover a cluster can use it too.
 
 import json
 import os
+import re
 import struct
 import subprocess
 import tomllib
@@ -14,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 ETC = Path("/etc/raftpi")
+RELEASE = Path("/opt/raftpi/current")
 DATA = "/var/lib/raftpi"
 # See "identity" in docs/FORMAT.md: magic, version, length, checksum and node id. The name follows.
 IDENTITY = struct.Struct("<8sH6xII16xQ8x")
@@ -42,6 +44,13 @@ def card(etc: Path) -> dict[str, Any]:
         "data_id": data_id,
         "data_name": data_name,
     }
+
+
+def version(release: Path) -> str:
+    """Return the version of a release. The name of its directory may be without a version."""
+    source = _read(release / "raftpi/__init__.py").decode(errors="replace")
+    found = re.search(r'(?m)^__version__ = "([\w.]+)"', source)
+    return found[1] if found else ""
 
 
 def machine() -> dict[str, Any]:
@@ -95,4 +104,4 @@ def _is_id(value: object) -> bool:
 
 
 if __name__ == "__main__":
-    print(json.dumps(card(ETC) | machine()))
+    print(json.dumps(card(ETC) | {"version": version(RELEASE)} | machine()))

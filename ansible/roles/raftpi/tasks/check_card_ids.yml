@@ -4,6 +4,9 @@
   ansible.builtin.import_tasks: compare_cards.yml
   ignore_unreachable: true
 
+- name: Check the releases of the boards
+  ansible.builtin.import_tasks: check_versions.yml
+
 - name: Check that each SD card has the id of the inventory
   ansible.builtin.fail:
     msg: "{{ raftpi_other_ids | raftpi_contradiction_lines + ['No board was changed.'] }}"

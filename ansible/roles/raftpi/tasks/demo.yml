@@ -2,6 +2,12 @@
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: find_usable_address.yml
 
+- name: Read the SD cards
+  ansible.builtin.import_tasks: read_card.yml
+
+- name: Check the releases of the boards
+  ansible.builtin.import_tasks: check_versions.yml
+
 # Such a board stays connected without its cable.
 - name: Find the boards that use Wi-Fi
   ansible.builtin.shell: grep -qsx up /sys/class/net/*/wireless/../operstate

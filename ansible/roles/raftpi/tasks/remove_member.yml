@@ -11,10 +11,14 @@
 - name: Leave out the boards whose SD cards contradict the inventory
   ansible.builtin.import_tasks: leave_out_doubtful_boards.yml
 
+- name: Check the releases of the boards
+  ansible.builtin.import_tasks: check_versions.yml
+  vars: &leaving
+    raftpi_leaving_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
+
 - name: Determine who is a member
   ansible.builtin.import_tasks: find_members.yml
-  vars:
-    raftpi_leaving_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
+  vars: *leaving
 
 - name: Find the board
   ansible.builtin.set_fact:
