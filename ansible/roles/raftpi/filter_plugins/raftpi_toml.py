@@ -1,0 +1,43 @@
+"""Filters that write TOML. All TOML files of the role get their values from here."""
+
+import json
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+Table = Mapping[Any, object]
+
+
+def toml_value(value: object) -> str:
+    """Return a value as one line. None, which is an empty value in YAML, becomes an empty table."""
+    if value is None or isinstance(value, Mapping):
+        return "{" + ", ".join(_pairs(value or {})) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ", ".join(map(toml_value, value)) + "]"
+    # TOML has neither the surrogate pairs of JSON, nor a bare DEL.
+    return json.dumps(value, ensure_ascii=False, default=str).replace("\x7f", "\\u007f")
+
+
+def as_toml(settings: Table | None) -> str:
+    """Return a mapping as a document. Equal mappings give the same text."""
+    return "".join(f"{line}\n" for line in _pairs(settings or {}))
+
+
+def toml_tables(name: str, tables: Iterable[Table]) -> str:
+    """Return an array of tables, each after an empty line. Their keys must need no quotes."""
+    lines = []
+    for table in tables:
+        lines += ["", f"[[{name}]]"]
+        lines += [f"{key} = {toml_value(value)}" for key, value in table.items()]
+    return "\n".join([*lines, ""])
+
+
+def _pairs(table: Table) -> list[str]:
+    return sorted(f"{toml_value(str(key))} = {toml_value(value)}" for key, value in table.items())
+
+
+class FilterModule:
+    """The class that Ansible looks for."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        """Return the filters by name."""
+        return {"raftpi_toml_value": toml_value, "raftpi_as_toml": as_toml}
