@@ -14,7 +14,7 @@ from tests.deployment.ansible.paths import PLAYBOOKS, ROLE
 
 HERE = Path(__file__).parent
 BOARDS = ("pi4", "zero1", "zero2")
-# Keys from 0.1.0 with feature level 1 may contain what looks like a template of Ansible.
+# A public key may contain what looks like a template of Ansible.
 CLIENT = {"name": "anna", "role": "ordinary", "public": "{{%#abc{%" + "a" * 31}
 
 pytestmark = [pytest.mark.slow, pytest.mark.limit_s(600)]
@@ -57,7 +57,7 @@ def test_every_board_of_the_example_has_a_valid_configuration(rendered: Path) ->
     assert not any(config.warnings for config in configs)
 
 
-def test_only_the_members_are_replaced_in_files_of_every_release(rendered: Path) -> None:
+def test_only_the_members_are_replaced_whatever_comment_follows(rendered: Path) -> None:
     task = (ROLE / "tasks/publish_members.yml").read_text()
     found = re.search("regexp: '(.*)'", task)
     assert found is not None

@@ -4,7 +4,6 @@ import re
 import subprocess
 from collections.abc import Sequence
 
-from tests import ROOT
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.household import BOARDS, Household, cable_pulled, wait_for_leader
 from tests.deployment.boards.laptop import Laptop, as_user
@@ -50,15 +49,3 @@ def assert_all_is_well(shown: str) -> None:
     """Check the verdict at the end of `make boards`, with the exception of `is_all_well`."""
     shown = re.sub(r".* is stopped by the owner.*\n", "", shown)
     assert "The cluster is healthy" in shown or re.search(rf"{ONLY_ELECTIONS}\Z", shown), shown
-
-
-def check_out(laptop: Laptop, commit: str) -> None:
-    """Let the clone have an earlier release, and `git pull` bring today's code."""
-    archive = ["git", "archive", commit]
-    (laptop.home / "old.tar").write_bytes(subprocess.check_output(archive, cwd=ROOT))
-    laptop.run(
-        "today=$(git write-tree); git rm -qrf . ':!ansible/group_vars'\n"
-        f"tar xf ~/old.tar; git add -A; {COMMIT}; git branch old\n"
-        f"git read-tree --reset -u $today; {COMMIT}; git branch -m today\n"
-        "git checkout -q old; git branch -u today"
-    )

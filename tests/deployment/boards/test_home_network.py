@@ -167,7 +167,7 @@ def wait_until_cut_off(board: Board) -> None:
 
 
 def test_the_kept_route_of_a_cable_blocks_wifi_without_the_kernel_settings(owner: Owner) -> None:
-    """This is a board as release 0.2.0 has left it."""
+    """This shows why the playbook makes these settings. The next test puts them back."""
     board = owner.cluster.board(1)
     board.path(KERNEL_SETTINGS).unlink()
     reset_kernel(board)

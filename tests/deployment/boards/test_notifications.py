@@ -141,7 +141,7 @@ def test_each_failure_gives_one_message_and_an_upgrade_none(bench: Bench, tmp_pa
         board = bench.boards()[0]
         variables = json.dumps(VARIABLES | {"raftpi_wheel": str(owner.old_wheel)})
         owner.play("upgrade.yml", "--limit", board.name, "-e", variables)
-        assert is_active(board, TIMER) == (owner.old_tree / "raftpi/notify").exists()
+        assert is_active(board, TIMER)
     owner.play("uninstall.yml", "-e", "raftpi_board=all")
     for board in bench.boards():
         assert board.run("find", "/etc", "/var/lib", "-name", "*raftpi-notify*") == ""

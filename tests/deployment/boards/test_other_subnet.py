@@ -1,16 +1,12 @@
 """An owner leaves the static addresses of an example in, although her router has another subnet."""
 
-import subprocess
-
 import pytest
 
-from tests import ROOT
 from tests.deployment.boards.household import BOARDS, addresses_of, new_household
 from tests.deployment.boards.laptop import USER
 from tests.deployment.boards.repair_steps import (
     assert_names,
     edit_inventory,
-    inventory_of,
     own_address,
     plain_ansible,
     pull_the_plug,
@@ -20,8 +16,6 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
 FIRST = BOARDS[0]
-# Its example has static addresses in 192.168.1.0/24.
-RELEASE_0_8_0 = "a304584a"
 OTHER_SUBNET = "192.168.2"
 
 
@@ -32,10 +26,9 @@ def household(bench, tmp_path):
         yield household
 
 
-def test_the_addresses_of_an_earlier_example_lock_nobody_out(household):
+def test_the_static_addresses_of_the_example_lock_nobody_out(household):
     usable = {board: own_address(board) for board in BOARDS}
-    example = ["git", "show", f"{RELEASE_0_8_0}:ansible/inventory.example.yml"]
-    inventory_of(household).write_bytes(subprocess.check_output(example, cwd=ROOT))
+    edit_inventory(household, "# (raftpi_static_address|raftpi_gateway|raftpi_dns):", r"\1:")
     edit_inventory(household, r"ansible_host: 192\.168\.1\.(\d+)", r"ansible_host: pi\1.local")
     edit_inventory(household, "ansible_user: pi", f"ansible_user: {USER}")
     edit_inventory(household, "# (raftpi_lamp: false)", r"\1")

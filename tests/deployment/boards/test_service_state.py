@@ -49,7 +49,8 @@ COUNT = "raftpi/home/heated-seconds"
 VALVE = "house/valve"
 DELAY_LIMIT_MS = 3000
 WARNING = "#what-fits"
-BROKER_OF_0_6_0 = "listener 1883\nallow_anonymous true\n"
+# Debian's own settings turn persistence on.
+BROKER_WITH_PERSISTENCE = "listener 1883\nallow_anonymous true\n"
 
 
 class House:
@@ -288,7 +289,7 @@ def test_a_second_run_changes_nothing_and_does_not_warn(laptop: Laptop) -> None:
     assert pids() == before
 
 
-def test_the_example_of_0_6_0_goes_back_and_that_of_today_mends_it(
+def test_a_broker_with_persistence_goes_back_and_the_example_mends_it(
     laptop: Laptop, house: House
 ) -> None:
     subscriber = house.subscriber
@@ -301,7 +302,7 @@ def test_the_example_of_0_6_0_goes_back_and_that_of_today_mends_it(
     house.raise_set_point()
     move(BOARDS[1], "mosquitto")
     for board in BOARDS:
-        board.path("/etc/mosquitto/conf.d/lan.conf").write_text(BROKER_OF_0_6_0)
+        board.path("/etc/mosquitto/conf.d/lan.conf").write_text(BROKER_WITH_PERSISTENCE)
     for value, board in enumerate(BOARDS[:2]):
         move_broker(board)
         subscriber.send(VALVE, value, "--retain")

@@ -5,12 +5,11 @@ Each test leaves the cluster healthy for the next.
 
 import json
 import re
-import subprocess
+import tomllib
 from contextlib import contextmanager
 
 import pytest
 
-from tests import ROOT
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.household import (
     BOARDS,
@@ -38,8 +37,6 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
 FIRST, SECOND, THIRD = BOARDS
-# 0.8.0 takes each key from the board that answers.
-RELEASE_0_8_0 = "a304584a"
 EXCHANGED = (
     "The address of pi12 leads to the SD card of pi13.",
     "The address of pi13 leads to the SD card of pi12.",
@@ -136,25 +133,17 @@ def test_swapped_cards_are_refused(household):
     assert_is_healthy_after_a_boot(household)
 
 
-def test_keys_that_an_earlier_release_has_crossed_are_repaired_by_one_run(household):
-    laptop = household.laptop
-    archive = subprocess.check_output(["git", "archive", RELEASE_0_8_0], cwd=ROOT)
-    (laptop.home / "old.tar").write_bytes(archive)
+def test_crossed_keys_are_repaired_by_one_run(household):
     right = FIRST.path("/etc/raftpi/trusted.toml").read_text()
-    enter_addresses(household, [FIRST, THIRD, SECOND])
-    laptop.run(
-        "mkdir ~/old; tar xf ~/old.tar -C ~/old; cp -r dist ~/old\n"
-        "cp ansible/inventory.yml ansible/web-tokens.toml ~/old/ansible"
-    )
-    plain_ansible(household, "site.yml -e raftpi_ready_timeout_s=20", "~/old/ansible", fails=True)
+    second, third = (node["public"] for node in tomllib.loads(right)["node"][1:])
+    crossed = third.join(part.replace(third, second) for part in right.split(second))
     for board in BOARDS:
+        board.path("/etc/raftpi/trusted.toml").write_text(crossed)
         board.sync()
     pull_the_plug(*BOARDS)
-    assert FIRST.path("/etc/raftpi/trusted.toml").read_text() != right
     assert not is_active(SECOND, DAEMON)
 
-    enter_addresses(household, BOARDS)
-    print(laptop.run("make boards"))
+    print(household.laptop.run("make boards"))
     for board in BOARDS:
         assert board.path("/etc/raftpi/trusted.toml").read_text() == right
     assert_is_healthy_after_a_boot(household)

@@ -13,7 +13,7 @@ def trusted(members, hostvars, clients, left=(), keeps_old=True):
     boards in this run already know. `unknown` are the boards of the inventory without any key.
 
     With `keeps_old`, all keys that the boards know stay valid. The first one of a node is the one
-    that it uses now, because 0.1.0 with feature level 1 tries no other. Raises ValueError if two
+    that it uses now, because the others try the keys in this order. Raises ValueError if two
     nodes or clients have the same key or name.
     """
     known = _known(members, hostvars)
