@@ -36,7 +36,8 @@ def messages(ansible, directory, task, hosts, **given):
 
 def with_data(name):
     found = {"name": name, "voters": BOARDS, "keys": 1, "damage": ""}
-    found |= {"last_index": 9, "last_term": 2}
+    found |= {"last_index": 9, "last_term": 2, "replica_id": name}
+    found["voter_sets"] = [{one: one for one in BOARDS}]
     return {"rc": 0, "stdout": json.dumps({"directories": [found]})}
 
 

@@ -17,7 +17,8 @@ ROOT = Path(__file__).parents[3]
 # The Makefile creates the same directory, beside the virtual environment of the tests.
 ANSIBLE = Path(f"{sys.prefix}-ansible")
 INSTALL_LIMIT_S = 600
-PLAY_LIMIT_S = 600
+# This only ends a run that hangs. On a busy computer, an upgrade takes more than ten minutes.
+PLAY_LIMIT_S = 1800
 SECOND_INTERRUPT_S = 1
 
 
