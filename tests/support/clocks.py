@@ -1,7 +1,9 @@
 """Control the clock of raftpi in tests with real sockets and threads."""
 
+import os
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
@@ -10,6 +12,8 @@ from raftpi.system import clock
 
 HOUR_US = 3_600_000_000
 TICK_US = 1_000
+# A process whose thread does not wake up within this time counts as stalled.
+STALL_NS = 20_000_000
 
 
 def suspend(monkeypatch: pytest.MonkeyPatch, duration_us: int = HOUR_US) -> None:
@@ -21,6 +25,45 @@ def suspend(monkeypatch: pytest.MonkeyPatch, duration_us: int = HOUR_US) -> None
         return clock_gettime_ns(which) + asleep_us * 1000
 
     monkeypatch.setattr(time, "clock_gettime_ns", after_waking_ns)
+
+
+@contextmanager
+def without_stalls() -> Iterator[None]:
+    """Let raftpi's clock run at its real speed, but stand still while this process is stalled.
+
+    So a busy machine ends no short lease or timeout. Other processes, also forked children, count
+    all time. So do libzmq, asyncio and `time.monotonic`.
+    """
+    real_ns, process_id, ended = time.clock_gettime_ns, os.getpid(), threading.Event()
+    start_ns = real_ns(clock._CLOCK)
+    last_tick = (start_ns, start_ns)
+
+    def read() -> tuple[int, int]:
+        """Return the real time and the time without stalls."""
+        ticked_ns, counted_ns = last_tick
+        now_ns = real_ns(clock._CLOCK)
+        passed_ns = now_ns - ticked_ns
+        if os.getpid() == process_id:
+            passed_ns = min(passed_ns, STALL_NS)
+        return now_ns, counted_ns + passed_ns
+
+    def tick() -> None:
+        nonlocal last_tick
+        while not ended.wait(STALL_NS / 2e9):
+            last_tick = read()
+
+    def clock_gettime_ns(which: int) -> int:
+        return read()[1] if which == clock._CLOCK else real_ns(which)
+
+    ticker = threading.Thread(target=tick, name="clock without stalls")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(time, "clock_gettime_ns", clock_gettime_ns)
+        ticker.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            ticker.join()
 
 
 @contextmanager

@@ -5,8 +5,16 @@ from collections.abc import Iterator
 import pytest
 
 from raftpi.client import Client
+from tests.support.clocks import without_stalls
 from tests.support.fake_node import FakeCluster
 from tests.unit.client.async_adapter import AsyncClientInThread, MakeClient
+
+
+@pytest.fixture(autouse=True)
+def clock_without_stalls() -> Iterator[None]:
+    """Many of these tests have leases and timeouts of less than a second."""
+    with without_stalls():
+        yield
 
 
 @pytest.fixture
