@@ -5,7 +5,9 @@ import importlib
 import os
 import pkgutil
 import signal
+import time
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
@@ -15,6 +17,7 @@ import raftpi
 # How long a test may take before it fails, so that one that hangs is named and not the run.
 LIMIT_S = 120
 SLOW_LIMIT_S = 900
+SCHEDSTAT = Path("/proc/self/schedstat")  # only on Linux
 IS_FULL_SOAK = bool(os.environ.get("SOAK"))  # see support/soak.py
 
 # Meant for the tests themselves: where the virtual boards lie, a file for their table, a browser.
@@ -106,14 +109,25 @@ def limit_s_of(item: pytest.Item) -> float:
     return SLOW_LIMIT_S if slow else LIMIT_S
 
 
+def own_time_s() -> float:
+    """Return the monotonic time, less the time in which the main thread waited for a processor."""
+    waited_ns = int(SCHEDSTAT.read_text().split()[1]) if SCHEDSTAT.exists() else 0
+    return time.monotonic() - waited_ns / 1e9
+
+
 def limited(item: pytest.Item) -> Generator[None, object, object]:
     """Let one phase run, and fail the test when it takes too long.
 
-    The alarm's exception is pytest's own, which `except Exception` does not swallow.
+    The time in which the test waits for a busy processor does not count. The alarm's exception is
+    pytest's own, which `except Exception` does not swallow.
     """
     limit_s = limit_s_of(item)
+    end_s = own_time_s() + limit_s
 
     def ring(_signal: int, _frame: object) -> None:
+        if (left_s := end_s - own_time_s()) > 0:
+            signal.setitimer(signal.ITIMER_REAL, left_s)
+            return
         pytest.fail(f"still not done after {limit_s:g} s (tests/conftest.py: limit_s)")
 
     before = signal.signal(signal.SIGALRM, ring)

@@ -10,6 +10,8 @@ pytest_plugins = ["pytester"]
 
 HANGING = """
 import threading
+from pathlib import Path
+import conftest
 import pytest
 
 @pytest.mark.limit_s(0.2)
@@ -21,6 +23,11 @@ def test_hangs():
 
 def test_goes_on():
     pass
+
+@pytest.mark.limit_s(0.2)
+def test_waits_an_hour_for_a_processor():
+    conftest.SCHEDSTAT = Path("an-hour-later")
+    threading.Event().wait(0.3)
 """
 
 
@@ -34,9 +41,10 @@ def without_plugins(monkeypatch):
 def test_a_hanging_test_fails_and_the_next_one_runs(pytester: pytest.Pytester) -> None:
     pytester.makeconftest((ROOT / "tests" / "conftest.py").read_text(encoding="utf-8"))
     pytester.makeini("[pytest]\nmarkers = limit_s\n")
+    (pytester.path / "an-hour-later").write_text("0 3600000000000 0")
     path: Path = pytester.makepyfile(HANGING)
     result = pytester.runpytest_subprocess(str(path))
-    result.assert_outcomes(failed=1, passed=1)
+    result.assert_outcomes(failed=1, passed=2)
     result.stdout.fnmatch_lines(["*still not done after 0.2 s*"])
 
 
