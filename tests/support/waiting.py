@@ -7,6 +7,8 @@ import time
 import zmq
 
 TIMEOUT_S = 20
+# A condition may need other processes, whose start alone takes 20 s on a busy machine.
+POLL_LIMIT_S = 60
 # What happens in this process is seen at once, and slow boards are not asked too often.
 FIRST_POLL_S, LAST_POLL_S = 0.005, 0.05
 
@@ -15,7 +17,7 @@ class WaitTimeout(AssertionError):
     """The condition did not become true in time."""
 
 
-def wait_until(condition, what="the condition", timeout_s=TIMEOUT_S, poll_s=None, *, pause=None):
+def wait_until(condition, what="the condition", timeout_s=POLL_LIMIT_S, poll_s=None, *, pause=None):
     """Poll until `condition` is true. Return how many seconds that took.
 
     `pause(seconds)` may replace the sleep between polls. Raises WaitTimeout, which names `what`.

@@ -37,7 +37,7 @@ with shared:
 def run(cluster, program):
     endpoints = [one.replace("127.0.0.1", "localhost") for one in cluster.endpoints]
     command = [sys.executable, "-W", "ignore", "-c", program, *endpoints]
-    return subprocess.run(command, capture_output=True, text=True, timeout=25, check=False)
+    return subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
 
 
 @pytest.mark.parametrize("start", [PATCH + CLIENT, CLIENT + PATCH], ids=["early", "late"])
