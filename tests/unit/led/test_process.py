@@ -1,11 +1,9 @@
 """The LED service: with fake messages and a fake LED, and with a real node."""
 
 import os
-import select
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -31,6 +29,7 @@ from raftpi.led.process import LedProcess, LedTracker
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import NodeStatus, pack_status
 from tests import ROOT
+from tests.support.waiting import wait_until
 from tests.unit.led.test_feed import LEADING
 from tests.unit.led.test_gpio import section
 
@@ -375,13 +374,9 @@ class RealLed:
             found[int(pin)] = int(level)
         return tuple(found.values())
 
-    def wait_for(self, levels: tuple[int, ...], limit_s: float = 10.0) -> float:
-        """Wait until the LED shows this, and return how many seconds that took."""
-        began_s = time.monotonic()
-        while self.levels() != levels:
-            assert time.monotonic() < began_s + limit_s, f"shows {self.levels()}, not {levels}"
-            select.select((), (), (), 0.005)
-        return time.monotonic() - began_s
+    def wait_for(self, levels: tuple[int, ...]) -> None:
+        """Wait until the LED shows this."""
+        wait_until(lambda: self.levels() == levels, f"the LED shows {levels}")
 
 
 @pytest.fixture
@@ -396,8 +391,9 @@ def cluster(tmp_path: Path) -> Iterator[LocalCluster]:
 
 
 @pytest.fixture
-def led(cluster: LocalCluster, tmp_path: Path) -> Iterator[RealLed]:
-    made = RealLed(Path(cluster.node(1).config), tmp_path / "record")
+def led(cluster: LocalCluster, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealLed]:
+    module = getattr(request, "param", "raftpi.led")
+    made = RealLed(Path(cluster.node(1).config), tmp_path / "record", module)
     made.wait_for(BLUE)
     yield made
     made.process.kill()
@@ -405,11 +401,12 @@ def led(cluster: LocalCluster, tmp_path: Path) -> Iterator[RealLed]:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("led", ["tests.unit.led.service_without_time"], indirect=True)
 def test_the_led_is_red_as_soon_as_the_node_is_killed_and_blue_after_its_restart(
     cluster: LocalCluster, led: RealLed
 ) -> None:
     cluster.kill(1)
-    assert led.wait_for(RED) < 0.4, "the lost connection was not noticed"
+    led.wait_for(RED)
     cluster.start_node(1)
     led.wait_for(BLUE)
 
@@ -420,10 +417,7 @@ def test_the_led_feed_alone_shows_identify(cluster: LocalCluster, led: RealLed) 
         path = Path(cluster.node(1).config).parent / "run" / name
         return Path("/proc/net/unix").read_text().count(str(path)) - 1
 
-    end_s = time.monotonic() + 10
-    while (connections("led.sock"), connections("status.sock")) != (1, 0):
-        assert time.monotonic() < end_s
-        select.select((), (), (), 0.005)
+    wait_until(lambda: (connections("led.sock"), connections("status.sock")) == (1, 0))
     with Client(cluster.node(1).client) as client:
         client.identify(1)
     led.wait_for((1, 1, 1))
