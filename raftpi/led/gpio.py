@@ -254,15 +254,22 @@ def _factory_for_header() -> Any:
     chip = header_chip(str(DEVICES))
     if chip is None:
         raise LookupError(f"no GPIO chip belongs to the 40-pin header (label {HEADER_LABEL}…)")
-    from gpiozero.pins.lgpio import LGPIOFactory, lgpio
+    from gpiozero.pins.lgpio import LGPIOFactory, LGPIOPin, lgpio
+
+    class Pin(LGPIOPin):  # type: ignore[misc]
+        def output_with_state(self, state: bool) -> None:
+            # gpiozero would begin with a low level, at which an LED with a common anode flashes.
+            lgpio.gpio_claim_output(self.factory._handle, self._number, int(state))
 
     # gpiozero 2.0 and 2.0.1 ignore the argument `chip`: they open 4 on a Pi 5, and otherwise 0.
     open_chip = lgpio.gpiochip_open
     lgpio.gpiochip_open = lambda _guess: open_chip(chip)
     try:
-        return LGPIOFactory(chip=chip)
+        factory = LGPIOFactory(chip=chip)
     finally:
         lgpio.gpiochip_open = open_chip
+    factory.pin_class = Pin
+    return factory
 
 
 def _explain(error: Exception, section: LedSection) -> str:

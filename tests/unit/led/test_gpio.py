@@ -1,10 +1,12 @@
 """The status LED and the buzzer on gpiozero's mock pins."""
 
+import importlib
 import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import ClassVar
+from unittest.mock import MagicMock
 
 import pytest
 from gpiozero.pins.mock import MockFactory, MockPWMPin
@@ -300,14 +302,35 @@ def test_lgpio_opens_the_chip_of_the_header(board, tmp_path, monkeypatch) -> Non
     opened: list[int] = []
     lgpio = SimpleNamespace(gpiochip_open=opened.append)
 
-    def factory(chip: int) -> None:
+    def factory(chip: int) -> SimpleNamespace:
         lgpio.gpiochip_open(4)  # gpiozero 2.0.1 on a Pi 5, whatever `chip` is
+        return SimpleNamespace()
 
-    module = SimpleNamespace(LGPIOFactory=factory, lgpio=lgpio)
+    module = SimpleNamespace(LGPIOFactory=factory, LGPIOPin=object, lgpio=lgpio)
     monkeypatch.setitem(sys.modules, "gpiozero.pins.lgpio", module)
     gpio.pin_factory({"GPIOZERO_PIN_FACTORY": "lgpio"}, section())
     lgpio.gpiochip_open(99)
     assert opened == [number, 99]
+
+
+@pytest.mark.parametrize(("common", "off_level"), [("cathode", 0), ("anode", 1)])
+def test_no_colour_flashes_when_lgpio_takes_the_pins(
+    common, off_level, tmp_path, monkeypatch
+) -> None:
+    use_chips({0: "pinctrl-bcm2835"}, tmp_path, monkeypatch)
+    first_levels: dict[int, int] = {}
+    lgpio = MagicMock()
+    lgpio.gpio_get_mode.return_value = 1 << 1  # an output
+    lgpio.gpio_claim_output = lambda _chip, pin, level=0: first_levels.setdefault(pin, level)
+    monkeypatch.setitem(sys.modules, "lgpio", lgpio)
+    module = importlib.import_module("gpiozero.pins.lgpio")
+    del sys.modules[module.__name__]
+    monkeypatch.setitem(sys.modules, module.__name__, module)  # only for this test
+    monkeypatch.setattr(module.LGPIOFactory, "_get_revision", lambda _self: 0x902120)  # Zero 2 W
+
+    with gpio.pin_factory({"GPIOZERO_PIN_FACTORY": "lgpio"}, section()) as factory:
+        gpio.open_led(section(f'common = "{common}"'), factory).close()
+    assert first_levels == dict.fromkeys(PINS, off_level)
 
 
 @pytest.mark.parametrize(
