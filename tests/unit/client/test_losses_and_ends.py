@@ -57,7 +57,7 @@ def test_a_holder_is_told_of_the_loss_without_asking(cluster, client, what, why)
         else:
             for node in cluster.nodes.values():
                 node.script = silent
-        loss = losses.get(timeout=10)
+        loss = losses.get()
     assert type(loss) is (LeaseLost if what == "lease" else LockLost)
     assert why in str(loss)
     assert held.wait_lost() is True
@@ -87,7 +87,7 @@ def test_a_closed_client_is_a_loss(own, pool, what) -> None:
     wait_until(lambda: bool(own._pool._busy))
     own.close()
     assert waiting.result() == (True, False)
-    assert "closed" in str(losses.get(timeout=10))
+    assert "closed" in str(losses.get())
     assert held.wait_lost() is True
 
 

@@ -1,6 +1,5 @@
 """`Client.timeline`: when each node received, synced, committed and applied a log entry."""
 
-import threading
 import time
 
 import pytest
@@ -10,6 +9,7 @@ from raftpi.transport.client_protocol import EntryTimesRequest, Reply, Request, 
 from tests.support.clocks import within_virtual
 from tests.support.fake_node import SILENCE, FakeCluster, FakeNode
 from tests.unit.client.async_adapter import MakeClient
+from tests.unit.client.test_locks import pass_s
 
 KNOWN_INDEX = 12
 DELAY_US = 40_000
@@ -20,7 +20,7 @@ def script(node: FakeNode, request: Request) -> Reply | str | None:
     if not isinstance(request, EntryTimesRequest):
         return None
     if node.node_id == 3:
-        threading.Event().wait(DELAY_US / 1e6)
+        pass_s(DELAY_US / 1e6)
     times = EntryTimes(
         id=node.node_id,
         name=f"pi{node.node_id}",
