@@ -29,6 +29,7 @@ class Monitor:
         try:
             self._socket.connect(str(path))
             self._next_message()  # the greeting
+            self._ask("qmp_capabilities")
         except OSError as error:
             self._socket.close()
             raise MonitorFailed(
@@ -37,7 +38,6 @@ class Monitor:
         except BaseException:
             self._socket.close()
             raise
-        self._ask("qmp_capabilities")
 
     def __enter__(self) -> "Monitor":
         return self
