@@ -112,6 +112,8 @@ def members_reply(node, request, *, leader, members):
         alive_count=len(members),
         voter_count=len(members),
         condition="running",
+        cluster_id=node.cluster.cluster_id,
+        member_ids=members,
     )
 
 
