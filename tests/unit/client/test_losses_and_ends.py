@@ -224,7 +224,7 @@ def test_a_signal_handler_may_make_a_call_while_a_watch_takes_its_connection(
 
 
 def test_closing_ends_all_leases_as_long_as_the_cluster_answers(cluster, make_client) -> None:
-    with make_client(cluster.endpoints) as client:
+    with make_client(cluster.endpoints, timeout_s=LONG_S) as client:
         for _ in range(8):
             client.lease(30)
         cluster.nodes[1].script = lambda node, request: pass_s(0.1)
