@@ -26,9 +26,16 @@ KINDS = ("peer", "client", "status")
 class GuardedCluster:
     """Creates the directories of three nodes like `raftpi keys make`, and runs their daemons."""
 
-    def __init__(self, directory: Path, node_ids: Sequence[int] = (1, 2, 3)) -> None:
-        """Write all files, without starting anything."""
+    def __init__(
+        self, directory: Path, node_ids: Sequence[int] = (1, 2, 3), *, timing: str | None = None
+    ) -> None:
+        """Write all files, without starting anything.
+
+        With the default timing, a daemon that stalls for 150 ms causes an election. A test that
+        needs the same leader throughout takes `wifi`.
+        """
         self.directory = directory
+        self._timing = timing
         self.base_port = find_base_port(5)
         # Nodes that have another address than 127.0.0.1.
         self.moved: dict[int, str] = {}
@@ -162,6 +169,8 @@ class GuardedCluster:
             "[chaos]\nenabled = true",
             f'[security]\nkeys = "{home}/keys"\ntrusted = "{home}/trusted.toml"',
         ]
+        if self._timing is not None:
+            lines.append(f'[cluster]\ntiming = "{self._timing}"')
         lines += [
             f'[[member]]\nid = {i}\nname = "pi{i}"\n'
             + "\n".join(f'{kind} = "{self.endpoint(i, kind)}"' for kind in KINDS)

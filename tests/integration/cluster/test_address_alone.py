@@ -31,8 +31,8 @@ check = "grep -q {SERVER} /proc/net/fib_trie"
 
 
 class Boards(GuardedCluster):
-    def __init__(self, directory, network, stack):
-        super().__init__(directory)
+    def __init__(self, directory, network, stack, timing):
+        super().__init__(directory, timing=timing)
         self.network = network
         self.holders = {}
         self._stack = stack
@@ -95,12 +95,13 @@ class Boards(GuardedCluster):
 
 
 @pytest.fixture
-def boards(tmp_path):
+def boards(tmp_path, timing):
     with ExitStack() as stack:
         network = stack.enter_context(Network(dict.fromkeys((*BOARDS, PRINTER), CABLE)))
-        yield Boards(tmp_path, network, stack)
+        yield Boards(tmp_path, network, stack, timing)
 
 
+@pytest.mark.parametrize("timing", ["wired"])  # for the shortest time to live
 def test_an_address_moves_and_is_never_on_two_boards(boards):
     """One test has all steps, because each needs the daemons and the holders of the one before."""
     for board in (1, 2):
@@ -144,6 +145,7 @@ def test_an_address_moves_and_is_never_on_two_boards(boards):
     boards.wait_for_owner(3)
 
 
+@pytest.mark.parametrize("timing", ["wifi"])  # so that no stall of a busy machine ends a lock
 def test_the_owner_moves_stops_and_starts_it(boards):
     def raftpi(*words):
         command = [sys.executable, "-m", "raftpi", *words, f"--config={boards.home(3)}/raftpi.toml"]

@@ -45,10 +45,9 @@ def writer(client: Client) -> Iterator[list[float]]:
 
 
 @pytest.mark.slow
-@pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
 def test_no_write_fails_while_all_keys_are_changed(tmp_path: Path) -> None:
     """Only the transfer of the leadership begins a new term."""
-    guarded = GuardedCluster(tmp_path)
+    guarded = GuardedCluster(tmp_path, timing="wifi")
     guarded.start()
     try:
         _change_all_keys(guarded)

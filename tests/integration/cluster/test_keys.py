@@ -26,9 +26,9 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def guarded(tmp_path: Path) -> Iterator[GuardedCluster]:
-    """Return three nodes with keys, one of which leads."""
-    cluster = GuardedCluster(tmp_path)
+def guarded(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[GuardedCluster]:
+    """Return three nodes with keys, one of which leads. The parameter is their timing."""
+    cluster = GuardedCluster(tmp_path, timing=getattr(request, "param", None))
     cluster.start()
     yield cluster
     cluster.stop()
@@ -230,7 +230,7 @@ def test_a_reload_accepts_a_new_key_without_losing_a_write(
     wait_until(lambda: "new connections to pi3" in guarded.log(1), "the reload")
 
 
-@pytest.mark.alone  # a daemon that stalls for 150 ms causes an election
+@pytest.mark.parametrize("guarded", ["wifi"], indirect=True)
 def test_a_node_gets_another_address_without_a_restart_of_the_others(
     guarded: GuardedCluster,
 ) -> None:
