@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from itertools import pairwise
 from types import TracebackType
 
 from tests.deployment.gpio.emulated_pi import machine
@@ -117,6 +118,14 @@ class LedMonitor:
             if color != "dark" and color not in colors[-1:]:
                 colors.append(color)
         return colors
+
+    def first_change_s(self, led: int, color: str, *, since_s: float) -> float | None:
+        """Return when an LED first changed to this colour since then, or None if it has not."""
+        with self._changed:
+            for before, sample in pairwise(self._samples):
+                if sample.at_s > since_s and before.colors[led] != sample.colors[led] == color:
+                    return sample.at_s
+        return None
 
     def describe_since(self, *, since_s: float) -> str:
         """Return all changes of the LEDs since then as text, one in each line."""

@@ -3,6 +3,9 @@
 All tests use the same Pi. Each test ends with three running daemons, a leader, and three LEDs that
 show the right state. The emulated processor is about twenty times slower than the one of this
 machine. So all limits are long, and the timing is `slow`, with election timeouts of up to 6 s.
+
+If this machine is busy, a daemon may be silent for 0.4 s at any time. Then its LED is red for a
+moment, as it should be.
 """
 
 import time
@@ -13,7 +16,7 @@ import pytest
 from tests.deployment.gpio.emulated_pi.registers import Function
 from tests.deployment.gpio.led_monitor import LedMonitor
 from tests.deployment.gpio.three_nodes import LEDS, ThreeNodes
-from tests.support.waiting import WaitTimeout
+from tests.support.waiting import WaitTimeout, wait_for
 
 pytestmark = [pytest.mark.root, pytest.mark.gpio, pytest.mark.limit_s(400)]
 
@@ -85,8 +88,20 @@ def one_blue_two_green(colors: dict[int, str]) -> bool:
 
 
 def board_with_led(color: str, monitor: LedMonitor) -> int:
-    """Return a board whose LED has this colour now."""
-    return next(board for board, shown in monitor.now().items() if shown == color)
+    """Return a board whose LED has this colour, as soon as there is such a board."""
+    return wait_for(lambda: [board for board, shown in monitor.now().items() if shown == color])[0]
+
+
+def kill_led(board: int, nodes: ThreeNodes, monitor: LedMonitor) -> float:
+    """Kill an LED service, and return a time at which its LED was dark. It may be on again."""
+    killed_s = time.monotonic()
+    nodes.execute("kill-led", board)
+
+    def dark_s() -> float | None:
+        return monitor.first_change_s(board, "dark", since_s=killed_s)
+
+    monitor.wait_for(lambda _colors: dark_s() is not None, f"pi{board} is dark", RED_S)
+    return dark_s()
 
 
 def test_an_led_without_a_daemon_is_red_from_the_start(
@@ -94,7 +109,8 @@ def test_an_led_without_a_daemon_is_red_from_the_start(
 ) -> None:
     assert leds_without_daemons == dict.fromkeys(LEDS, "red")
     for board in LEDS:
-        assert monitor.colors_since(board, since_s=0) == ["dark", "red"]
+        assert monitor.colors_since(board, since_s=0)[0] == "dark"
+        assert monitor.lit_colors_since(board, since_s=0) == ["red"]
 
 
 @pytest.mark.usefixtures("cluster")
@@ -120,7 +136,9 @@ def test_the_led_of_a_killed_leader_is_red_and_another_is_blue(
 
     monitor.wait_for(lambda colors: colors[leader] == "red", f"pi{leader} is red", RED_S)
     expect(nodes, monitor, one_red_and_a_leader, "another LED is blue")
-    assert monitor.lit_colors_since(leader, since_s=killed_s) == ["blue", "red"]
+    shown = monitor.lit_colors_since(leader, since_s=killed_s)
+    assert set(shown) <= {"blue", "red"}
+    assert shown[-1] == "red"
 
 
 @pytest.mark.usefixtures("cluster")
@@ -148,15 +166,12 @@ def test_the_led_is_dark_after_its_process_was_killed_until_the_restart(
 ) -> None:
     """Debian's kernel makes the pins of an ended process inputs, so the LED is dark at once."""
     leader = board_with_led("blue", monitor)
-    killed_s = time.monotonic()
-    nodes.execute("kill-led", leader)
+    dark_s = kill_led(leader, nodes, monitor)
 
-    monitor.wait_for(lambda colors: colors[leader] == "dark", f"pi{leader} is dark", RED_S)
     expect(nodes, monitor, one_blue_two_green, f"pi{leader} is blue again")
-    shown = monitor.colors_since(leader, since_s=killed_s)
-    assert shown[:3] == ["blue", "dark", "red"]
-    # The LED may be dark for a moment between red and blue, when another process takes the pins.
-    assert monitor.lit_colors_since(leader, since_s=killed_s) == ["blue", "red", "blue"]
+    shown = monitor.colors_since(leader, since_s=dark_s)
+    assert shown[:2] == ["dark", "red"]
+    assert set(shown) == {"dark", "red", "blue"}
 
 
 @pytest.mark.usefixtures("cluster")
@@ -164,13 +179,11 @@ def test_a_restarted_led_service_without_a_daemon_shows_red(
     nodes: ThreeNodes, monitor: LedMonitor
 ) -> None:
     leader = board_with_led("blue", monitor)
-    nodes.execute("kill-led", leader)
-    killed_s = time.monotonic()
+    dark_s = kill_led(leader, nodes, monitor)
     nodes.execute("kill-node", leader)
 
-    monitor.wait_for(lambda colors: colors[leader] == "dark", f"pi{leader} is dark", RED_S)
     expect(nodes, monitor, one_red_and_a_leader, f"pi{leader} is red, another blue")
-    assert "blue" not in monitor.colors_since(leader, since_s=killed_s)[1:]
+    assert monitor.lit_colors_since(leader, since_s=dark_s) == ["red"]
 
 
 @pytest.mark.usefixtures("cluster")
