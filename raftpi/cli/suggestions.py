@@ -38,12 +38,13 @@ _OTHER_COMMANDS = {
     "job": "one-board --help",
     "services": "status",
     "jobs": "status",
-    "one-board status": "raftpi status",
     "start": "one-board start, or cluster start",
     "stop": "one-board stop, or cluster stop",
     "move": "one-board move",
     "kill": "cluster kill",
 }
+# After any command. By their spelling alone, some would lead to `start`.
+_STATUS_WORDS = ("stat", "state", "stats", "status")
 _OTHER_OPTIONS = {
     "-v": "--version",
     "-w": "--json",
@@ -60,7 +61,12 @@ def meant_command(before: str, word: str, known: Collection[str]) -> str | None:
     if word.lower() == "help":
         return "--help"
     typed = f"{before} {word.lower()}".removeprefix("raftpi ")
-    return _OTHER_COMMANDS.get(typed) or closest_name(word, known)
+    if typed in _OTHER_COMMANDS:
+        return _OTHER_COMMANDS[typed]
+    if word.lower() in _STATUS_WORDS:
+        return "status" if "status" in known else "raftpi status"
+    # Whoever types `stopped` or `removed` asks a question, and must not be told to stop or remove.
+    return None if word.lower().endswith("ed") else closest_name(word, known)
 
 
 def meant_option(word: str, known: Collection[str]) -> str | None:
