@@ -144,6 +144,12 @@ def test_what_people_save_is_read(data: bytes) -> None:
     assert list(found.items()) == list(found.items()) == SAVED
 
 
+@pytest.mark.parametrize("between", [b"\nraftpi: hi\r", b"\n\rraftpi: hi\r\n"])
+def test_a_carriage_return_ends_a_message(between: bytes) -> None:
+    file = opened(b'{"key": "a", "value": "1"}' + between + b'{"key": "b", "value": "2"}\n')
+    assert [item.key for item in file.items()] == [b"a", b"b"]
+
+
 def test_an_empty_file_has_no_keys() -> None:
     assert list(opened(b"").items()) == list(opened(b"\n").items()) == []
 
