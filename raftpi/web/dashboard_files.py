@@ -1,5 +1,6 @@
 """The files of the dashboard, which starlette finds and compresses."""
 
+import asyncio
 import os
 import zlib
 from pathlib import Path
@@ -27,13 +28,21 @@ GZIP_LEVEL = 6
 
 def dashboard_routes(directory: Path = DIRECTORY) -> list[Route]:
     """Return the routes of the start page and of the files in `directory`."""
-    # The playground's gateway has no such directory, and is never asked for a file.
-    files = _Files(directory=directory, check_dir=False)
-    compressed = GZipMiddleware(files, compresslevel=GZIP_LEVEL)
+    compressed = GZipMiddleware(_Files(directory), compresslevel=GZIP_LEVEL)
     return [Route(path, compressed, methods=["GET"]) for path in ("/", "/static/{name:path}")]
 
 
 class _Files(StaticFiles):
+    def __init__(self, directory: Path) -> None:
+        # The playground's gateway has no such directory, and is never asked for a file.
+        super().__init__(directory=directory, check_dir=False)
+        self._lookup = asyncio.Lock()
+
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        """Look up one file at a time, because starlette starts a thread for each lookup."""
+        async with self._lookup:
+            return await super().get_response(path, scope)
+
     def get_path(self, scope: Scope) -> str:
         """Return the requested path, relative to the directory."""
         return os.path.normpath(f"./{scope['path_params'].get('name', START_PAGE)}")
