@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from raftpi.health.several_clusters import NodeInCluster, clusters_of, split_problem
 from raftpi.node import NodeEvent
 from raftpi.raft.configuration import Configuration
+from raftpi.system.wording import join_names
 from raftpi.transport.peer_protocol import ClusterNotice
 
 NOTICE_INTERVAL_US = 2_000_000
@@ -67,7 +68,7 @@ class OtherClusters:
         self.needed_action = ""
         if foreign and 2 * len(own) <= len(names):
             self.needed_action = (
-                f"it is in another cluster than {' and '.join(names[i] for i in sorted(foreign))}; "
+                f"it is in another cluster than {join_names(names[i] for i in sorted(foreign))}; "
                 f"{WAY_ON}"
             )
         if clusters == self._reported:

@@ -12,6 +12,7 @@ from raftpi.health.cluster_health import assess
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind, Level
+from raftpi.system.wording import join_names
 
 CLUSTER_NAME, MORE_NAME = "cluster", "cluster, also"
 IN_USE_NAME = "timing in use"
@@ -68,7 +69,7 @@ def _health(
             result = advice if one.row.level is Level.ADVICE else problem
             yield result(CLUSTER_NAME, one.reason, _remedy(one, survey))
     if checks and all(checks):
-        names = " and ".join(f"`{check}`" for check in dict.fromkeys(checks))
+        names = join_names(f"`{check}`" for check in dict.fromkeys(checks))
         yield advice(CLUSTER_NAME, "needs attention", f"see {names}")
 
 

@@ -10,6 +10,7 @@ from raftpi.health.board_problems import POWER_REMEDY
 from raftpi.led.kernel_gpio import HEADER_LABEL, header_chip
 from raftpi.system.durations import plain_number
 from raftpi.system.voltage import alarm_path
+from raftpi.system.wording import join_names
 
 ASK_SYSTEMD = ("systemctl", "show", "--value")
 
@@ -111,7 +112,7 @@ def judge_gpio(
         remedy = "look for errors of the GPIO driver: journalctl -k | grep -i pinctrl"
         return problem(GPIO_NAME, text, remedy) if is_pi else ok(GPIO_NAME, text)
     if missing:
-        names = " and ".join(missing)
+        names = join_names(missing)
         packages = " ".join(GPIO_PACKAGES[name] for name in missing)
         report = problem if is_pi else advice
         return report(

@@ -6,6 +6,7 @@ from raftpi.health.majority import outside_majority
 from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind
 from raftpi.status import NodeStatus
+from raftpi.system.wording import join_names
 
 # What stands in `ReportStatus.entries_digest` if a board has no entries.
 NO_ENTRIES = "none"
@@ -29,11 +30,11 @@ def differing_entries(statuses: Iterable[NodeStatus]) -> list[Problem]:
     problems = []
     for name, others in outside_majority(digests).items():
         if digests[name] == NO_ENTRIES:
-            reason = f"{name} has no services or jobs, unlike {' and '.join(others)}"
+            reason = f"{name} has no services or jobs, unlike {join_names(others)}"
         else:
             reason = (
                 f"the services and jobs in one-board.toml on {name} differ from those on "
-                f"{' and '.join(others)}"
+                f"{join_names(others)}"
             )
         reason += ", so a service or job could run twice"
         problems.append(Problem(Kind.ENTRIES_DIFFER.id(name), reason, REMEDY))

@@ -7,6 +7,7 @@ from raftpi.health.problem import Problem
 from raftpi.health.problem_kinds import Kind
 from raftpi.status import Condition, NodeStatus
 from raftpi.system.durations import shown_duration
+from raftpi.system.wording import join_names
 
 COMMIT_WAIT_US = 30_000_000
 # With 1, TCP tries smaller segments only after several retransmissions. With the timing "wired", a
@@ -40,7 +41,7 @@ def no_writes(statuses: Sequence[NodeStatus], leader: NodeStatus | None) -> Prob
         # The wait is overdue sooner than a member counts as silent.
         absent |= {peer.name for peer in witness.peers if peer.silence_us >= COMMIT_WAIT_US // 2}
     if stuck and 2 * len(voters - stuck - absent) <= len(voters):
-        remedy = f"check the disk of {' and '.join(sorted(stuck))}"
+        remedy = f"check the disk of {join_names(sorted(stuck))}"
         return Problem(Kind.NO_WRITES.id(), "no majority can store writes", remedy)
     if not is_overdue:
         return None
@@ -63,7 +64,7 @@ def _follower_that_waits(statuses: Sequence[NodeStatus]) -> NodeStatus | None:
 def _remedy(statuses: Sequence[NodeStatus], voters: set[str]) -> str:
     """Return the remedy for the MTU, after the other causes that these voters may have."""
     if lagging := sorted(voters & {one.name for one in statuses if one.behind_us > LAG_US}):
-        return f"wait for {' and '.join(lagging)} to catch up. If that does not end, {MTU_REMEDY}"
+        return f"wait for {join_names(lagging)} to catch up. If that does not end, {MTU_REMEDY}"
     if unasked := sorted(voters - {one.name for one in statuses}):
         return f"unless the disk of {' or '.join(unasked)} is full or hangs, {MTU_REMEDY}"
     return MTU_REMEDY

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from raftpi.frozen import frozen_dataclass
 from raftpi.system.paths import quoted
+from raftpi.system.wording import join_names
 
 
 class Replica(NamedTuple):
@@ -57,7 +58,7 @@ def find_differing(
 
 def difference_reason(names: Sequence[str], has_majority: bool) -> str:
     """Return what is wrong if the replicas with these names differ."""
-    listed = " and ".join(names)
+    listed = join_names(names)
     if has_majority:
         return f"the data of {listed} differs from that of the majority"
     return f"the data of {listed} is not the same, and there is no majority of equal copies"
@@ -80,7 +81,7 @@ def difference_remedy(names: Sequence[str], has_majority: bool, local_directory:
         option = f"--dir {quoted(local_directory)}"
         return "run " + ", then ".join(f"`raftpi {c} {option}`" for c in commands)
     return (
-        f"while all other boards run, run `sudo systemctl stop raftpi` on {' and '.join(names)}, "
+        f"while all other boards run, run `sudo systemctl stop raftpi` on {join_names(names)}, "
         "then `sudo raftpi rejoin --force --start` there"
         + (", on one after the other" if len(names) > 1 else "")
     )

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.system.paths import quoted
+from raftpi.system.wording import join_names
 
 if TYPE_CHECKING:
     from raftpi.status import NodeStatus
@@ -113,4 +114,4 @@ def split_remedy(clusters: list[list[NodeInCluster]], local_directory: str = "")
 
 
 def _names(nodes: list[NodeInCluster]) -> str:
-    return " and ".join(node.name for node in nodes)
+    return join_names(node.name for node in nodes)

@@ -19,6 +19,7 @@ from raftpi.raft.configuration import Member, Timing, is_quorum, majority
 from raftpi.raft.raft import Raft
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
+from raftpi.system.wording import join_names
 
 SILENT_US = 60_000_000
 # All members send a report every 5 seconds, also those that the algorithm sends nothing.
@@ -180,7 +181,7 @@ def why_writes_would_stop(
         return ""
     return (
         f"{WRITES_WOULD_STOP}. {needed_count} of the {len(voters)} voters after this change must "
-        f"work, but {' and '.join(failed)} {'does' if len(failed) == 1 else 'do'} not answer or "
+        f"work, but {join_names(failed)} {'does' if len(failed) == 1 else 'do'} not answer or "
         "cannot store data. Repair or remove what has failed first, or wait for a board that has "
         "just started; see `raftpi status`. --force (in Python: force=True) makes the change anyway"
     )

@@ -7,6 +7,7 @@ from raftpi.cli.connection import ask_all, connect, find
 from raftpi.cli.output import columns, print_json, print_line, print_note
 from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import Unavailable
+from raftpi.system.wording import join_names
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -56,7 +57,7 @@ def advice(statuses: "Collection[NodeStatus]") -> str:
     finish = "run `raftpi upgrade finish`"
     if old:
         runs, them = ("runs", "it") if len(old) == 1 else ("run", "them")
-        finish = f"{' and '.join(old)} {runs} an older release. Upgrade {them}, then {finish}"
+        finish = f"{join_names(old)} {runs} an older release. Upgrade {them}, then {finish}"
     what = f"what is new in feature level {highest}"
     if level < COORDINATION_LEVEL:
         what = "locks, leases and transactions"
