@@ -48,7 +48,8 @@ def wait_for_signal(blocked: Collection[int], timeout_s: float) -> int | None:
     if sys.platform == "darwin":
         if wait_until(lambda: signal.sigpending().intersection(blocked), timeout_s):
             return signal.sigwait(blocked)
-    elif found := signal.sigtimedwait(blocked, timeout_s):
+    # If the process was paused past the timeout, Python returns a result that nobody has filled.
+    elif (found := signal.sigtimedwait(blocked, timeout_s)) and found.si_signo in blocked:
         return found.si_signo
     return None
 
