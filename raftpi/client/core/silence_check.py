@@ -29,7 +29,7 @@ class SilenceCheck:
     """
 
     def __init__(self, choice: Choice, now_us: int) -> None:
-        self.generation = choice.generation
+        self.epoch = choice.epoch
         self.delayed: deque[Answer] = deque(maxlen=DELAYED_COUNT)
         self._is_alive = False
         self._endpoints = sorted(choice.endpoints())
