@@ -125,6 +125,16 @@ class Program(Running):
             assert owner.locks() == []
             assert {one.watch_count for one in owner.status()} == {0}
 
+    def is_refused_by(self, site: Site, name):
+        """Check that its calls say to restart it, and that it leaves this cluster alone."""
+
+        def is_told():
+            return "restart this program" in self.wait_for_more("call")[-1].get("error", "")
+
+        wait_until(is_told, "a call says to restart it", LIMIT_S)
+        self.stays_out_of(site, name)
+        assert not any(REPLACED in text for text in self.said("warning"))
+
 
 class Household:
     """Makes sites and programs, and ends them. All programs have one key and one trusted.toml."""

@@ -63,6 +63,7 @@ class Front:
         self.faults = FaultInjector(names={}, crash=self.crash, random=Random(1), disk=FaultyDisk())
         self.identify_timer = IdentifyTimer()
         node = cluster.node(node_id)
+        self.cluster_id = node.configuration.cluster_id if node.configuration else 0
         flag = "true" if chaos else "false"
         self.handler = ClientRequestHandler(
             node=node,
@@ -128,7 +129,7 @@ def test_fields_that_a_newer_client_adds_are_ignored() -> None:
         CommandRequest(request_id=7, command=COMMAND),
         QueryRequest(request_id=8, query=query),
     ):
-        data = msgpack.packb([*msgpack.unpackb(pack_request(request)), "more"])
+        data = msgpack.packb([*msgpack.unpackb(pack_request(request)), front.cluster_id, "more"])
         reply = front.call_with(data)
         assert isinstance(reply, SuccessReply)
         assert reply.request_id == request.request_id

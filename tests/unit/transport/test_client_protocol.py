@@ -1,6 +1,7 @@
 """Requests and replies: they are unpacked as they were packed; others raise ProtocolError."""
 
 from contextlib import suppress
+from dataclasses import replace
 
 import msgpack
 import pytest
@@ -22,6 +23,9 @@ from raftpi.transport.client_protocol import (
     unpack_request,
 )
 
+WATCH = client_protocol.WatchRequest(
+    request_id=1, kind=0, prefix=b"", exact=False, after=0, wait_ms=0
+)
 numbers = st.integers(0, 2**64 - 1)
 ids = st.lists(numbers, max_size=4).map(tuple)
 leaves = st.none() | st.booleans() | st.integers(-(2**63), 2**64 - 1) | st.floats() | st.binary()
@@ -83,6 +87,26 @@ reported: st.SearchStrategy[Reply] = st.one_of(
 @given(requests)
 def test_a_request_is_unpacked_as_it_was_packed(request: Request) -> None:
     assert unpack_request(pack_request(request)) == request
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        client_protocol.CommandRequest(request_id=1, command=b"c"),
+        client_protocol.MembershipRequest(request_id=1, verb="add", node_id=2),
+        client_protocol.MembershipRequest(request_id=1, verb="add", node_id=2, force=True),
+        WATCH,
+        replace(WATCH, more_count=3),
+    ],
+)
+@pytest.mark.parametrize("named", [0, 1, 2**64 - 1])
+def test_the_cluster_id_follows_all_other_fields(request_: Request, named: int) -> None:
+    frame = client_protocol.with_cluster_id(pack_request(request_), named)
+    assert client_protocol.unpack_request_at(frame, named) == (request_, False)
+    for other in (7, None):  # None: a node without data
+        assert client_protocol.unpack_request_at(frame, other) == (request_, True)
+        assert unpack_frequent_requests([frame], other) == [None]
+    assert unpack_frequent_requests([frame], named) == [frequent_request_in(frame)]
 
 
 def frequent_request_in(data: bytes) -> tuple[int, int, bytes] | None:

@@ -66,10 +66,11 @@ def test_a_new_cluster_repeats_the_holders_and_tokens_of_the_old_one(monkeypatch
 @pytest.mark.parametrize(
     ("name", "text"),
     [
-        ("one_board_suffices", r"uses cluster \d, and sends a \w+ to cluster \d"),
+        ("node_serves_all", r"uses cluster \d, but cluster \d serves its"),
+        ("one_board_suffices", r"uses cluster \d, but cluster \d serves its"),
         ("watch_ignores_change", "and no reset"),
         ("lease_ignores_change", "has left a cluster, but not its lock"),
-        ("numbers_follow_change", r"sends a (lease|token or revision) of cluster \d"),
+        ("numbers_follow_change", r"uses a (lease|token or revision) of cluster \d"),
     ],
 )
 def test_a_client_that_breaks_the_rule_is_noticed(name, text, monkeypatch):
