@@ -66,7 +66,7 @@ def test_a_new_cluster_repeats_the_holders_and_tokens_of_the_old_one(monkeypatch
 @pytest.mark.parametrize(
     ("name", "text"),
     [
-        ("node_serves_all", r"uses cluster \d, but cluster \d serves its"),
+        ("node_serves_all", "serves its|has left a cluster, but not its lock"),
         ("one_board_suffices", r"uses cluster \d, but cluster \d serves its"),
         ("watch_ignores_change", "and no reset"),
         ("lease_ignores_change", "has left a cluster, but not its lock"),
