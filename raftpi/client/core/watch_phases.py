@@ -4,7 +4,8 @@ A watch is usually FOLLOWING. If no node with a majority answers, it goes throug
 CATCHING_UP, and then follows again. If the changes that it has missed are gone from the history, it
 needs the whole state instead. Which node serves the watch is no part of its phase.
 
-An event that the table does not list leaves the phase as it is.
+The table lists exactly the events that can occur in each phase. Any other event is a bug. A call
+that is cancelled or fails sends no event, so the next call goes on in the same phase.
 """
 
 from enum import Enum, auto
@@ -13,11 +14,12 @@ from enum import Enum, auto
 class PhaseEvent(Enum):
     """What happens to a watch."""
 
-    ANSWER = auto()  # the cluster has answered at the position of the watch
+    SEE_MAJORITY = auto()  # the creator of the watch has just made a linearizable read
+    SEE_NO_CHANGES = auto()  # a node has answered that there are none up to a revision
+    GIVE_CHANGES = auto()  # events have the next changes
     LOSE_HISTORY = auto()  # no node knows the next changes, or the program does not want them
     GIVE_STATE = auto()  # an event with `is_reset` has the current state
     LOSE_MAJORITY = auto()  # an event with `is_stale` says so
-    GIVE_MISSED = auto()  # events have some of the changes of the stale time
     CATCH_UP = auto()  # an event without changes says that none is missing any more
 
 
@@ -34,48 +36,64 @@ class Phase(Enum):
     CATCHING_UP_NEEDS_STATE = auto()  # a reset, or a second stale event
 
     def after(self, event: PhaseEvent) -> "Phase":
-        """Return the phase that follows this event."""
-        return _TRANSITIONS[self].get(event, self)
+        """Return the phase that follows this event. Raises AssertionError if it cannot occur."""
+        following = TRANSITIONS[self].get(event)
+        if following is None:
+            raise AssertionError(f"{event.name} cannot occur in a watch that is {self.name}")
+        return following
 
 
-_TRANSITIONS = {
+# LOSE_HISTORY is in every row, because the client may change its cluster at any time.
+TRANSITIONS = {
     Phase.BEGINNING: {
-        PhaseEvent.ANSWER: Phase.FOLLOWING,
+        PhaseEvent.SEE_NO_CHANGES: Phase.FOLLOWING,
+        PhaseEvent.GIVE_CHANGES: Phase.FOLLOWING,
         PhaseEvent.LOSE_HISTORY: Phase.BEGINNING_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.BEGINNING_NEEDS_STATE: {
-        PhaseEvent.ANSWER: Phase.NEEDS_STATE,
+        PhaseEvent.SEE_MAJORITY: Phase.NEEDS_STATE,
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
+        PhaseEvent.LOSE_HISTORY: Phase.BEGINNING_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
     Phase.FOLLOWING: {
+        PhaseEvent.SEE_NO_CHANGES: Phase.FOLLOWING,
+        PhaseEvent.GIVE_CHANGES: Phase.FOLLOWING,
         PhaseEvent.LOSE_HISTORY: Phase.NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
+        PhaseEvent.LOSE_HISTORY: Phase.NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
     Phase.STALE: {
-        PhaseEvent.GIVE_MISSED: Phase.CATCHING_UP,
+        PhaseEvent.SEE_NO_CHANGES: Phase.STALE,
+        PhaseEvent.GIVE_CHANGES: Phase.CATCHING_UP,
         PhaseEvent.CATCH_UP: Phase.FOLLOWING,
         PhaseEvent.LOSE_HISTORY: Phase.STALE_NEEDS_STATE,
     },
     Phase.STALE_NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
+        PhaseEvent.LOSE_HISTORY: Phase.STALE_NEEDS_STATE,
     },
     Phase.CATCHING_UP: {
+        PhaseEvent.SEE_NO_CHANGES: Phase.CATCHING_UP,
+        PhaseEvent.GIVE_CHANGES: Phase.CATCHING_UP,
         PhaseEvent.CATCH_UP: Phase.FOLLOWING,
         PhaseEvent.LOSE_HISTORY: Phase.CATCHING_UP_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.CATCHING_UP_NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
+        PhaseEvent.LOSE_HISTORY: Phase.CATCHING_UP_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
 }
 
+# The watch only waits for changes. Each other phase ends only after a linearizable read.
+WAITING_PHASES = (Phase.BEGINNING, Phase.FOLLOWING)
 NEEDS_STATE_PHASES = (
     Phase.BEGINNING_NEEDS_STATE,
     Phase.NEEDS_STATE,

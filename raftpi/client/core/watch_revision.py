@@ -31,11 +31,11 @@ class RevisionRead:
         """Return the first answer with its endpoint, or None if there is none. Raises Refused."""
         caller, state = self._caller, self._state
         caller.follow_members()
-        self._ask(state.endpoint)
-        others_us = caller.extended_us([state.endpoint], caller.deadline_us(OWN_NODE_US))
+        self._ask(state.node.endpoint)
+        others_us = caller.extended_us([state.node.endpoint], caller.deadline_us(OWN_NODE_US))
         due_us = FOREVER_US  # until the node of the watch fails
         for limit_us in limits_us(caller, state, state.wait_us, until_us):
-            if state.endpoint not in self._waiting.values():
+            if state.node.endpoint not in self._waiting.values():
                 others_us = 0
                 due_us = min(due_us, caller.deadline_us(OTHERS_US))
             if caller.now_us() >= others_us:
@@ -50,7 +50,7 @@ class RevisionRead:
             wake_us = min(limit_us, others_us, end_us)
             for endpoint, reply in (yield from node_replies(caller, wake_us, state.is_over)):
                 if answer := self._receive(endpoint, reply):
-                    state.note_answer(caller.now_us())
+                    state.node.note_answer(caller.now_us())
                     return endpoint, answer
         return None
 

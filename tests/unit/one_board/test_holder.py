@@ -107,7 +107,7 @@ def test_the_watches_of_a_standby_return_to_the_leader_and_to_its_own_node(monke
     old = rig.cluster.leader()
     standby = next(one for one in rig.boards if one is not holder and one.number != old)
     [new] = {1, 2, 3} - {old, standby.number}
-    standby.follower._watch.endpoint = standby.machine.endpoints[1]  # as after a restart
+    standby.follower._watch.node.endpoint = standby.machine.endpoints[1]  # as after a restart
     rig.cluster.boards[old].transfer("asked", new)
     rig.run(90)
 
@@ -122,7 +122,7 @@ def test_the_watches_of_a_standby_return_to_the_leader_and_to_its_own_node(monke
     monkeypatch.setattr(VirtualCaller, "send", record)
     rig.run(60)
     assert asked == {rig.cluster.boards[new], rig.cluster.boards[standby.number]}
-    assert standby.follower._watch.endpoint == OWN_SOCKET
+    assert standby.follower._watch.node.endpoint == OWN_SOCKET
 
 
 def test_jobs_and_other_timings_keep_their_time_to_live():
