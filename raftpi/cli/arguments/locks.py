@@ -27,8 +27,9 @@ every holder.
 
 A short job would run on one board after the other. Use `raftpi once` for it.
 
-exit codes: that of COMMAND; 5 the lock was lost, 4 another program holds it
-(with --wait), 126 COMMAND cannot be run, 127 it does not exist"""
+exit codes: that of COMMAND; 5 the lock was lost, 126 COMMAND cannot be run,
+127 it does not exist. With --wait also 4 another program holds the lock, 3 or 4
+no majority"""
 LOCK_EXAMPLE = """\
 raftpi lock heater python3 heater.py
   raftpi once --calendar 03:00 backup ./backup.sh --all"""
@@ -88,7 +89,8 @@ def add_lock(commands: Commands) -> None:
         "--wait",
         type=seconds_or_0,
         metavar="SECONDS",
-        help="how long to wait for the lock; 0: not at all (default: without limit)",
+        help="how long to wait for the lock; 0: not at all (default: without limit). A wait of "
+        "1 or more also limits how long the cluster may take to answer",
     )
     lock.add_argument(
         "--value", metavar="TEXT", help="what `raftpi locks` shows (default: name of this board)"

@@ -9,10 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi.cli.connection import connect
+from raftpi.cli.connection import TIMEOUT_S, connect
 from raftpi.cli.guard.guard_processes import CANNOT_RUN
 from raftpi.cli.guard.guarded_program import Ended, Guard, end_by_signal, ended_by_signals
 from raftpi.cli.output import columns, print_json, print_line, print_note, shown, shown_lock_pause
+from raftpi.cli.wait_limit import WaitLimit
 from raftpi.errors import LeaseLost, LockLost, LockTaken, Refused, Timeout, Unavailable, UsageError
 
 if TYPE_CHECKING:
@@ -80,11 +81,12 @@ def _run_with_lock(arguments: "Namespace", guard: Guard) -> int:
     if standby.is_service():
         standby.report_ready(notifier)
     value = socket.gethostname() if arguments.value is None else arguments.value
-    with connect(arguments) as client:
-        held = client.lock(name, arguments.ttl, value=os.fsencode(value), wait_s=arguments.wait)
+    limit = WaitLimit(arguments.wait, arguments.timeout or TIMEOUT_S)
+    with connect(arguments, limit.spare_s()) as client:
+        new_lock = partial(client.lock, name, arguments.ttl, value=os.fsencode(value))
         following = standby.following_holder(client, name, name_holder)
         with following if notifier.is_supervised else nullcontext():
-            _acquire(client, held, tell, arguments.wait)
+            held = _acquire(client, name, new_lock, tell, limit)
         try:
             notifier.set_status(f"holds the lock {shown(name)}")
             return _run_program(held, arguments.program, guard)
@@ -124,50 +126,56 @@ def _waiting_text(name: bytes, holder: str) -> str:
 
 
 def _acquire(
-    client: "Client", held: "Lock", tell: Callable[[str], None], wait_s: float | None
-) -> None:
+    client: "Client",
+    lock_name: bytes,
+    new_lock: "Callable[..., Lock]",
+    tell: Callable[[str], None],
+    limit: WaitLimit,
+) -> "Lock":
     """Wait for the lock, and tell why. Raises what `Lock.acquire` does."""
-    name, told = shown(held.name), ""
+    name, told = shown(lock_name), ""
     while True:
         try:
-            if wait_s != 0:
-                holder = _holder(client, held.name)
-                pause = _pause(client)
+            if limit.wait_s != 0:
+                holder = _holder(client, lock_name, limit.question_s())
+                pause = _pause(client, limit.question_s())
                 if pause:
                     tell(f"waits for the lock {name}: {pause}")
                 elif holder:
-                    tell(_waiting_text(held.name, holder))
+                    tell(_waiting_text(lock_name, holder))
+            held = new_lock(wait_s=limit.lock_s())
             held.acquire()
         except LockTaken as error:
-            pause = _pause(client)
+            pause = _pause(client, limit.last_question_s())
             if pause:
                 raise LockTaken(f"did not get the lock {name}: {pause}") from error
             raise
         except (Timeout, Unavailable) as error:
             # A service must also start when the other boards do not run yet.
-            if wait_s is not None:
+            if limit.wait_s is not None:
                 raise
             reason = f"waits for the lock {name}: {error}"
             if reason != told:
                 told = reason
                 tell(reason)
         else:
-            return
+            return held
 
 
-def _holder(client: "Client", name: bytes) -> str:
-    """Return who holds a lock, or ""."""
-    with suppress(Refused):  # the request for the lock will be refused with a better reason
-        for state in client.locks(name):
+def _holder(client: "Client", name: bytes, limit_s: float | None) -> str:
+    """Return who holds a lock, or "". Only without `limit_s`, a missing answer is an error."""
+    # The request for the lock will fail with a better reason.
+    with suppress(Refused) if limit_s is None else suppress(Refused, Timeout, Unavailable):
+        for state in client.locks(name, timeout_s=limit_s):
             if state.name == name and state.token:
                 return shown(state.value) or ANONYMOUS
     return ""
 
 
-def _pause(client: "Client") -> str:
+def _pause(client: "Client", limit_s: float | None = None) -> str:
     """Return for how long no lock is granted after a restore or a recovery, or ""."""
     with suppress(Refused, Timeout, Unavailable):  # the request for the lock will say why
-        return shown_lock_pause(int(client.lock_pause_s() * 1_000_000))
+        return shown_lock_pause(int(client.lock_pause_s(timeout_s=limit_s) * 1_000_000))
     return ""
 
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 from weakref import WeakSet
 
-from raftpi.client.core import lease_calls
+from raftpi.client.core import lease_calls, watch_calls
 from raftpi.client.core.caller import Caller, Steps, T
 from raftpi.client.core.lease_calls import RenewedLeases
 from raftpi.client.core.lease_rules import LockClaim
@@ -198,8 +198,9 @@ class LockHolder:
         if turn is None:
             return True
         wait_us = self._wait_us if limit_us is None else limit_us
+        began_us = caller.now_us()
         try:
-            wait_us = yield from self._wait_for_turn(caller, turn, wait_us)
+            yield from self._wait_for_turn(caller, turn, wait_us, timeout_us)
             request = lease_calls.acquire(
                 caller,
                 leases,
@@ -209,6 +210,7 @@ class LockHolder:
                 wait_us,
                 timeout_us,
                 on_claim=lambda claim: setattr(turn, "claim", claim),
+                waited_us=caller.now_us() - began_us,
             )
             claim = yield from self._unless_withdrawn(request)
             self._accept(claim, turn, leases, enters=enters)
@@ -282,20 +284,29 @@ class LockHolder:
             self._end(self._turns[0])
         return self._turns[-1]
 
-    def _wait_for_turn(self, caller: Caller, turn: _Turn, wait_us: int | None) -> Steps[int | None]:
-        """Wait until those before have released the object. Return what is left of `wait_us`."""
+    def _wait_for_turn(
+        self, caller: Caller, turn: _Turn, wait_us: int | None, timeout_us: int
+    ) -> Steps[None]:
+        """Wait until those before have released the object. Raises as `lease_calls.acquire`."""
         until_us = caller.deadline_us(wait_us)
+        has_answer = False
         while True:
             now_us = caller.now_us()
             with self._locked():
                 self._end_lost_turn(now_us)
                 if self._turns[:1] == [turn]:
-                    return None if wait_us is None else max(0, until_us - now_us)
+                    return
             if caller.is_closing():
                 raise Unavailable("the client was closed")
-            if now_us >= until_us:
+            if now_us < until_us:
+                yield until_us
+            elif has_answer or self.left_us(now_us):
                 raise LockTaken(f"another thread or task has not released {self._shown_name}")
-            yield until_us
+            else:
+                # The turn before may only wait for a cluster that does not answer.
+                left_us = min(timeout_us, lease_calls.overtime_us(wait_us, timeout_us))
+                yield from watch_calls.current_revision(caller, left_us)
+                has_answer = True
 
     def _unless_withdrawn(self, steps: Steps[T]) -> Steps[T]:
         """Make a call, but give it up as soon as `withdraw` was called."""

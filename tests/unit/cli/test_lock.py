@@ -11,6 +11,7 @@ import pytest
 
 from raftpi.coordination import LockState
 from raftpi.errors import LockTaken, Timeout, Unavailable
+from raftpi.system import clock
 from tests.support.fake_client import FakeClient, FakeLock
 from tests.support.forking import FORKS_WITH_THREADS
 from tests.unit.cli.conftest import Run
@@ -152,7 +153,7 @@ def test_a_majority_is_awaited_too_unless_the_time_is_limited(
 ) -> None:
     left = [error] * 3
 
-    def locks(prefix: bytes) -> list[LockState]:
+    def locks(prefix: bytes, timeout_s: float | None) -> list[LockState]:
         if left:
             raise left.pop()
         return []
@@ -165,6 +166,40 @@ def test_a_majority_is_awaited_too_unless_the_time_is_limited(
     )
     said = f"raftpi: waits for the lock heater: {error}\n"
     assert run("lock", "heater", "true") == (0, "", said)
+
+
+@pytest.mark.parametrize("error", [Timeout("no answer"), Unavailable("no quorum")])
+@pytest.mark.parametrize("host", ["127.0.0.1", "pi1.invalid"])
+@pytest.mark.parametrize("wait_s", [1, 2, 4.5, 8])
+def test_wait_limits_the_command_without_a_majority(error, host, wait_s, client, run, monkeypatch):
+    spent_s = []
+
+    def silent(failure):
+        def call(*_, timeout_s=None):
+            spent_s.append(timeout_s or client.timeout_s)
+            raise failure
+
+        return call
+
+    def acquire(_):
+        assert client.lock_options["wait_s"] >= 1  # or the timeout of the client would apply
+        silent(error)(timeout_s=client.lock_options["wait_s"] + 1)
+
+    monkeypatch.setattr(clock, "now_us", lambda: int(sum(spent_s) * 1e6))
+    no_node = silent(Unavailable("no node"))
+    monkeypatch.setattr(client, "_await_any_node", lambda limit_s: no_node(timeout_s=limit_s))
+    monkeypatch.setattr(client, "locks", silent(error))
+    monkeypatch.setattr(client, "lock_pause_s", silent(error))
+    monkeypatch.setattr(FakeLock, "acquire", acquire)
+    result = run("lock", "--endpoints", f"{host}:1", "--wait", str(wait_s), "heater", "true")
+    assert result == (error.exit_code, "", f"raftpi: {error}\n")
+    assert sum(spent_s) < wait_s + 1.7
+
+
+@pytest.mark.parametrize("wait_s", [0, 0.5])
+def test_a_short_wait_goes_to_the_lock_as_it_is(wait_s, client, run):
+    assert run("lock", "--wait", str(wait_s), "heater", "true") == (0, "", "")
+    assert client.lock_options["wait_s"] == wait_s
 
 
 def test_a_lock_that_stays_taken_ends_with_4(

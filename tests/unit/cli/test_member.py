@@ -111,7 +111,7 @@ class Flashing:
     def __exit__(self, *_: object) -> None:
         return None
 
-    def _await_any_node(self) -> None:
+    def _await_any_node(self, timeout_s: float | None = None) -> None:
         pass
 
     def identify(self, node: str, duration_s: float) -> None:
