@@ -50,13 +50,15 @@ def add(client: Client, names: list[str]) -> None:
     client.update(KEY, append)
 
 
-def take(client: Client, worker: int) -> str | None:
+def take(client: Client, lease: Lease) -> str | None:
     """Return the job that this worker must run, or None. It may be repeated after Timeout."""
+    worker = lease.id
     # A lease never comes back, so this is still true when the write arrives.
     owners = set(jobs_in(client.get(KEY)).values())
     free = {owner for owner in owners if owner and not client.describe_lease(owner)}
 
     def assign(entry: Entry | None) -> bytes | Entry | None:
+        lease.check()  # in a cluster that was set up again, the ids are those of other workers
         jobs, job = jobs_in(entry), first_job(entry, {None, *free})
         if job is None or worker in jobs.values():
             return entry
@@ -65,21 +67,24 @@ def take(client: Client, worker: int) -> str | None:
     return first_job(client.update(KEY, assign), {worker})
 
 
-def finish(client: Client, worker: int) -> None:
+def finish(client: Client, lease: Lease) -> None:
     """Remove the job of this worker. It may be repeated after Timeout."""
 
     def remove(entry: Entry | None) -> bytes:
-        return to_json({job: owner for job, owner in jobs_in(entry).items() if owner != worker})
+        lease.check()
+        return to_json({job: owner for job, owner in jobs_in(entry).items() if owner != lease.id})
 
     client.update(KEY, remove)
 
 
-def repeated(step: Callable[[Client, int], str | None], client: Client, lease: Lease) -> str | None:
+def repeated(
+    step: Callable[[Client, Lease], str | None], client: Client, lease: Lease
+) -> str | None:
     """Try a step until the cluster has confirmed it. Raises LeaseLost."""
     while True:
         lease.check()
         with suppress(Timeout, Unavailable):
-            return step(client, lease.id)
+            return step(client, lease)
 
 
 def work(client: Client, lease: Lease) -> None:

@@ -30,6 +30,7 @@ from raftpi.client.core.lock_states import (
     LockEvent,
     TurnState,
 )
+from raftpi.coordination import LockIsHeld
 from raftpi.errors import LockLost, LockTaken, Unavailable, UsageError
 from raftpi.system.forks import notice_fork
 
@@ -85,7 +86,7 @@ class _Turn:
 
 
 class LockHolder:
-    """The state of one lock object. `claim` is the one that was granted last.
+    """The state of one lock object. `claim` is the one that was granted last, with `condition`.
 
     Invariant: only the first of `_turns` asks the cluster or holds the lock. Once the object is
     shared, its states change only under the mutex.
@@ -108,7 +109,7 @@ class LockHolder:
         self.name = name
         self.ttl_us = ttl_us
         self.claim: LockClaim | None = None
-        self.token = 0
+        self.condition = LockIsHeld(name, 0)
         self._value = value
         self._wait_us = wait_us
         self._on_lost = on_lost
@@ -129,6 +130,11 @@ class LockHolder:
         return self._mutex
 
     # --- what is known ----------------------------------------------------------------------
+
+    @property
+    def token(self) -> int:
+        """The token of the last grant, also after its release, or 0."""
+        return self.condition.token
 
     @property
     def is_candidate(self) -> bool:
@@ -233,7 +239,7 @@ class LockHolder:
         with self._locked():
             if self._candidacy in WITHDRAWN_STATES:
                 raise self._withdrawal()
-            self.claim, self.token = claim, claim.token
+            self.claim, self.condition = claim, claim.condition()
             self._candidacy = self._candidacy.after(LockEvent.GRANT)
             turn.is_entered |= enters
             turn.process(LockEvent.GRANT)

@@ -9,10 +9,12 @@ import sys
 import pytest
 
 from raftpi.client import Client
+from raftpi.errors import LeaseLost
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.support.fake_node import FakeCluster
 from tests.support.growing_file import complete_lines
+from tests.support.next_cluster import set_up_again
 from tests.support.waiting import wait_until
 
 PROGRAM = ROOT / "examples/job_queue/jobs.py"
@@ -56,15 +58,31 @@ def test_steps_can_be_repeated_and_the_job_of_a_dead_worker_goes_to_another(requ
     cluster = FakeCluster()
     request.addfinalizer(cluster.close)
     with Client(cluster.endpoints) as client:
-        first, second = client.lease(30).id, client.lease(30).id
+        first, second = client.lease(600), client.lease(600)
         assert take(client, first) is None
         add(client, ["a", "b", "c"])
         assert [take(client, one) for one in (first, first, second)] == ["a", "a", "b"]
         add(client, ["a"])
         finish(client, second)
         finish(client, second)
-        assert client.get("jobs").json() == {"a": first, "c": None}
-        cluster.expire(first)
+        assert client.get("jobs").json() == {"a": first.id, "c": None}
+        cluster.expire(first.id)
         assert take(client, second) == "a"
         finish(client, first)
-        assert client.get("jobs").json() == {"a": second, "c": None}
+        assert client.get("jobs").json() == {"a": second.id, "c": None}
+
+
+@pytest.mark.parametrize("step", ["take", "finish"])
+def test_a_worker_leaves_its_namesake_in_the_next_cluster_alone(request, step) -> None:
+    program = runpy.run_path(str(PROGRAM))
+    cluster = FakeCluster()
+    request.addfinalizer(cluster.close)
+    with Client(cluster.endpoints) as client, Client(cluster.endpoints) as other:
+        old = client.lease(600)
+        set_up_again(cluster, index=old.id - 1)
+        new = other.lease(600)
+        program["add"](other, ["a"])
+        assert (new.id, program["take"](other, new)) == (old.id, "a")
+        with pytest.raises(LeaseLost):
+            program[step](client, old)
+        assert other.get("jobs").json() == {"a": new.id}

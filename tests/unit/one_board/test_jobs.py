@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftpi.coordination import LockState
+from raftpi.coordination import LockState, RevisionIs, ValueIs
 from raftpi.errors import LockLost, Refused, Unavailable, UsageError
 from raftpi.one_board import wishes
 from raftpi.one_board.entries import Entry
@@ -51,14 +51,17 @@ class Cluster:
         value = wishes.wish_text(is_stopped=is_stopped)
         self.wish = SimpleNamespace(key=WISH_KEY.encode(), value=value, revision=1)
 
-    def put(self, _, value, revision=None):
-        if revision is not None and revision != self.entry.revision:
-            return 0
+    def put(self, _, value):
         self.write_count += 1
         self.entry = SimpleNamespace(value=value, revision=self.write_count)
         return self.write_count
 
     def transaction(self, operations, conditions):
+        for one in conditions:
+            if isinstance(one, RevisionIs) and one.revision != self.entry.revision:
+                return 0
+            if isinstance(one, ValueIs) and one.value != self.entry.value:
+                return 0
         return self.put("", operations[0].value)
 
     def locks(self, _):
@@ -256,8 +259,18 @@ def test_no_attempt_begins_with_a_lost_lock(cluster):
 
 
 def test_a_success_is_stored_after_an_outage(cluster):
-    cluster.put = Mock(side_effect=[1, Unavailable("no leader"), 2])
-    assert (cluster.look(), cluster.put.call_count) == (0, 3)
+    cluster.transaction = Mock(side_effect=[1, Unavailable("no leader"), 2])
+    assert (cluster.look(), cluster.transaction.call_count) == (0, 3)
+
+
+def test_a_success_does_not_replace_an_attempt_in_the_next_cluster(cluster):
+    others = job.new_run("02:30")._replace(board="pi2", attempt_count=1).text().encode()
+
+    def set_up_again():
+        cluster.entry = SimpleNamespace(value=others, revision=cluster.entry.revision)
+
+    assert cluster.look(meanwhile=set_up_again) == 0
+    assert cluster.entry.value == others
 
 
 def test_a_late_success_does_not_overwrite_a_newer_attempt(cluster):
