@@ -17,7 +17,9 @@ import raftpi
 # How long a test may take before it fails, so that one that hangs is named and not the run.
 LIMIT_S = 120
 SLOW_LIMIT_S = 900
-SCHEDSTAT = Path("/proc/self/schedstat")  # only on Linux
+SCHEDSTAT_PATH = Path("/proc/self/schedstat")  # only on Linux
+# It stays open, because some tests use up all file descriptors.
+SCHEDSTAT = os.open(SCHEDSTAT_PATH, os.O_RDONLY) if SCHEDSTAT_PATH.exists() else None
 IS_FULL_SOAK = bool(os.environ.get("SOAK"))  # see support/soak.py
 
 # Meant for the tests themselves: where the virtual boards lie, a file for their table, a browser.
@@ -111,7 +113,7 @@ def limit_s_of(item: pytest.Item) -> float:
 
 def own_time_s() -> float:
     """Return the monotonic time, less the time in which the main thread waited for a processor."""
-    waited_ns = int(SCHEDSTAT.read_text().split()[1]) if SCHEDSTAT.exists() else 0
+    waited_ns = 0 if SCHEDSTAT is None else int(os.pread(SCHEDSTAT, 100, 0).split()[1])
     return time.monotonic() - waited_ns / 1e9
 
 
