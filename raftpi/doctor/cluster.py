@@ -1,5 +1,6 @@
 """The health of the cluster, as `raftpi status --check` finds it, among the results of a board."""
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -102,7 +103,8 @@ def _remedy(found: Problem, survey: ClusterSurvey) -> str:
 
 
 def _versions(survey: ClusterSurvey) -> Iterator[CheckResult]:
-    if others := sorted({status.version for status in survey.statuses} - {__version__, ""}):
+    if versions := {status.version for status in survey.statuses} - {__version__, ""}:
+        others = sorted(versions, key=lambda one: [int(part) for part in re.findall(r"\d+", one)])
         text = f"this is raftpi {__version__}, but some run raftpi {', '.join(others)}"
         remedy = "install the same version on every board, one after the other"
         yield advice(CLUSTER_NAME, text, remedy)

@@ -59,7 +59,7 @@ def test_replicas_that_differ_are_a_problem(judge):
 
 
 def test_elections_and_versions_are_advice_and_come_after_problems(judge):
-    statuses = [status(i, recent_term_count=9, version="9.9") for i in (1, 2, 3)]
+    statuses = [status(i, recent_failover_count=9, version="9.9") for i in (1, 2, 3)]
     elections, versions = judge(*statuses)
     assert elections.severity is versions.severity is Severity.ADVICE
     assert "some run raftpi 9.9" in versions.text
@@ -68,6 +68,11 @@ def test_elections_and_versions_are_advice_and_come_after_problems(judge):
         ("cluster", Severity.PROBLEM),
         ("cluster, also", Severity.ADVICE),
     ]
+
+
+def test_versions_are_sorted_by_their_numbers(judge):
+    *_, versions = judge(status(1), status(2, version="9.10.0"), status(3, version="9.9.0"))
+    assert "some run raftpi 9.9.0, 9.10.0" in versions.text
 
 
 def test_only_what_another_check_has_reported_is_left_out(judge):
