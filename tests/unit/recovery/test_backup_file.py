@@ -167,7 +167,7 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'[{"key": "a", "value": "1"}, 5]', "entry 2: it must be like"),
         (b'{"entries": [], "error": "unknown", "message": "no answer"}', "not complete: no answer"),
         (b'{"key": "a", "value": "1", "value": "2"}', "line 1: the field 'value' is given twice"),
-        (b'{"entries": [],\n"entries": []}', "line 1: the field 'entries' is given twice"),
+        (b'{"entries": [],\n"entries": []}', "line 1 or below: the field 'entries' is given twice"),
         (b'[\n{"key": "a", "value": "1", "value": "2"}]', "given twice, for the key 'a'"),
         (b'{"key": "a", "value": "1"}\n' + b"[" * 500 + b"]" * 500, "line 2: .* 100 levels"),
         (b'{"room/attic": "21.5"}', "use `raftpi import --object`"),
@@ -395,7 +395,7 @@ def test_numbers_of_a_plain_object_stay_as_they_are_written(value: str) -> None:
     [
         (b'{"a": 1,\n"a": 2}', "the field 'a' is given twice"),
         (b'{"a": {"b": 1, "b": 2}}', "the field 'b' is given twice"),
-        (b'{"a": 1, "": 2}', "field 2: the key is empty"),
+        (b'{"a": 1, "": 2}', "field 2 of the object in line 1: the key is empty"),
         (b'{"a": %s}' % (b"[" * 900 + b"]" * 900), "nested more than 100 levels"),
     ],
     ids=range(4),
