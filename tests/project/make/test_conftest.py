@@ -9,8 +9,8 @@ from tests import ROOT
 pytest_plugins = ["pytester"]
 
 HANGING = """
+import os
 import threading
-from pathlib import Path
 import conftest
 import pytest
 
@@ -26,7 +26,7 @@ def test_goes_on():
 
 @pytest.mark.limit_s(0.2)
 def test_waits_an_hour_for_a_processor():
-    conftest.SCHEDSTAT = Path("an-hour-later")
+    conftest.SCHEDSTAT = os.open("an-hour-later", os.O_RDONLY)
     threading.Event().wait(0.3)
 """
 
