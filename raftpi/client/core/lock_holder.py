@@ -123,7 +123,6 @@ class LockHolder:
         self._turns: list[_Turn] = []
         self._had_turn: WeakSet[Worker] = WeakSet()
         self._was_competed = False
-        self._own_claim: LockClaim | None = None  # `claim`, unless the parent process has made it
 
     def _locked(self) -> AbstractContextManager[object]:
         if self._process_id != notice_fork():
@@ -208,7 +207,6 @@ class LockHolder:
         began_us = caller.now_us()
         try:
             yield from self._wait_for_turn(caller, turn, wait_us, timeout_us)
-            self._end_lost_lease(leases, caller.now_us())
             request = lease_calls.acquire(
                 caller,
                 leases,
@@ -241,8 +239,7 @@ class LockHolder:
         with self._locked():
             if self._candidacy in WITHDRAWN_STATES:
                 raise self._withdrawal()
-            self.claim = self._own_claim = claim
-            self.condition = claim.condition()
+            self.claim, self.condition = claim, claim.condition()
             self._candidacy = self._candidacy.after(LockEvent.GRANT)
             turn.is_entered |= enters
             turn.process(LockEvent.GRANT)
@@ -333,16 +330,6 @@ class LockHolder:
     def _withdrawal(self) -> LockTaken:
         return LockTaken(f"resign() was called before this program led in {self._shown_name}")
 
-    def _end_lost_lease(self, leases: RenewedLeases, now_us: int) -> None:
-        """End the lease of a lost lock that the program has stopped using.
-
-        A new leader counts the time to live anew, so the lock would still look taken.
-        """
-        claim = self._own_claim
-        if claim is not None and claim.token and not claim.lease.is_trusted(now_us):
-            self._own_claim = None
-            leases.end(claim.lease, claim.lease.loss)
-
     def _report_loss(self, claim: LockClaim) -> None:
         if claim.token and self._on_lost is not None:  # otherwise it was released
             context = copy_context()
@@ -374,7 +361,6 @@ class LockHolder:
                 claim.release()
             turn.process(LockEvent.RELEASE)
         try:
-            self._end_lost_lease(leases, caller.now_us())
             if claim is not None:
                 turn.claim = None  # its lease goes to the next lock
                 yield from lease_calls.release(caller, leases, claim, self.ttl_us, timeout_us)
