@@ -66,7 +66,7 @@ def meant_command(before: str, word: str, known: Collection[str]) -> str | None:
     if word.lower() in _STATUS_WORDS:
         return "status" if "status" in known else "raftpi status"
     # Whoever types `stopped` or `removed` asks a question, and must not be told to stop or remove.
-    return None if word.lower().endswith("ed") else closest_name(word, known)
+    return None if word.lower().endswith(("ed", "ing")) else closest_name(word, known)
 
 
 def meant_option(word: str, known: Collection[str]) -> str | None:

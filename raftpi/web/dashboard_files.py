@@ -36,6 +36,7 @@ class _Files(StaticFiles):
     def __init__(self, directory: Path) -> None:
         # The playground's gateway has no such directory, and is never asked for a file.
         super().__init__(directory=directory, check_dir=False)
+        self.config_checked = True  # or each of the first requests would start a thread for it
         self._lookup = asyncio.Lock()
 
     async def get_response(self, path: str, scope: Scope) -> Response:
