@@ -65,7 +65,7 @@ def meant_command(before: str, word: str, known: Collection[str]) -> str | None:
         return _OTHER_COMMANDS[typed]
     if word.lower() in _STATUS_WORDS:
         return "status" if "status" in known else "raftpi status"
-    # Whoever types `stopped` or `removed` asks a question, and must not be told to stop or remove.
+    # Whoever types `stopped` or `stopping` asks a question, and must not be told to stop.
     return None if word.lower().endswith(("ed", "ing")) else closest_name(word, known)
 
 

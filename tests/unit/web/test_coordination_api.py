@@ -233,7 +233,7 @@ def test_an_old_cluster_says_what_to_do(cluster: FakeCluster, http: TestClient) 
         (b"", "the body is not JSON: it is empty"),
         (b'{"conditions": [], "conditions": []}', "the field 'conditions' is given twice"),
         (b'{"conditions": [],\n  x}', "the body, line 2: no JSON: "),
-        (b"[" * 5000, "nested more than 100 levels"),
+        (b"[" * 5000 + b"]" * 5000, "nested more than 100 levels"),
     ],
     ids=["empty", "twice", "syntax", "deep"],
 )
