@@ -61,3 +61,8 @@ def test_a_single_board_is_restored_as_well() -> None:
 def test_the_same_seed_takes_the_same_course() -> None:
     assert run_seed(1, RECOVERY_RUNS) == run_seed(1, RECOVERY_RUNS)
     assert command_for(1, RECOVERY_RUNS) == "raftpi sim --seed 1 --recovery"
+
+
+@pytest.mark.soak
+def test_the_end_of_a_long_fault_starts_no_client_that_is_done() -> None:
+    assert run_seed(983, RECOVERY_RUNS).text == ""
