@@ -262,7 +262,7 @@ def test_fresh_commands_beside_a_stray_board(household):  # noqa: F811
     practice.take_board(home)
     practice.found("practice")
     for _ in range(TRY_COUNT):
-        check_that_status_names(home, "pi1 and pi2 and pi3 and pi4; pi5")
+        check_that_status_names(home, "pi1, pi2, pi3 and pi4; pi5")
         assert member_ids(home) == [1, 2, 3, 4, 5]
     for node_id in (2, 3, 4):
         rejoin(household, home, node_id)
