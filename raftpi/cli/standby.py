@@ -46,7 +46,7 @@ def following_holder(
         with suppress(RaftpiError):  # the request for the lock reports it
             for event in events:
                 for lock in event.locks:
-                    if lock.token and not event.is_stale:
+                    if lock.token:
                         tell(lock.value)
 
     thread = threading.Thread(target=follow, daemon=True)

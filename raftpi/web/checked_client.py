@@ -51,9 +51,9 @@ class CheckedClient:
         self.check(wanted)
         return await self._watches.next_change(wanted, wait_s)
 
-    def stream(self, wanted: Watch) -> AsyncIterator[bytes]:
+    def stream(self, wanted: Watch, *, wants_last_known: bool) -> AsyncIterator[bytes]:
         self.check(wanted)
-        return self._watches.stream(wanted)
+        return self._watches.stream(wanted, wants_last_known=wants_last_known)
 
     async def submit(self, operation: Operation) -> Committed:
         self.check(operation)

@@ -52,6 +52,7 @@ from raftpi.web.endpoint import (
     body_of,
     calls_cluster,
     client_of,
+    flag_in_query,
     gateway_of,
     json_object,
     key_of,
@@ -302,6 +303,7 @@ async def next_change(request: Request, wanted: Watch) -> tuple[KeyChange | Lock
 
 async def watch(request: Request) -> Response:
     """Stream the changes of all keys with a prefix."""
+    wants_last_known = flag_in_query(request, "stale")
     # A browser that connects again sends the header, and the same query as before.
     last_id = request.headers.get("last-event-id", "")
     if re.fullmatch("[0-9]+", last_id):
@@ -312,7 +314,8 @@ async def watch(request: Request) -> Response:
     if after is None:
         after = await read_result(watches.current_revision())
     wanted = Watch(locks=False, prefix=name_in_query(request, "prefix"), exact=False, after=after)
-    return WatchStream(watches, client_of(request).stream(wanted), request.app.state.downloads)
+    events = client_of(request).stream(wanted, wants_last_known=wants_last_known)
+    return WatchStream(watches, events, request.app.state.downloads)
 
 
 @calls_cluster
@@ -541,6 +544,12 @@ ENDPOINTS = (
                 "name": "after",
                 "schema": REVISION,
                 "description": "begin after this revision; 0: with all keys; default: now",
+            },
+            {
+                "in": "query",
+                "name": "stale",
+                "schema": BOOLEAN,
+                "description": "without a majority, begin with the last known keys",
             },
             {"in": "header", "name": "Last-Event-ID", "schema": TEXT, "description": "`after`"},
         ),

@@ -272,9 +272,7 @@ def test_on_a_board_that_comes_back(cluster: LocalCluster, writer: Writer) -> No
             wait_until_pi1_has_a_leader(cluster)
             with Questions(board, WAYS) as behind:
                 check(OLD_ONLY_MARKED, {"cut off": cut_off, "while it catches up": behind})
-    without_last_known = {
-        name: said
-        for name, said in cut_off.answers.items()
-        if WAYS[name].without_majority == LAST_KNOWN and LAST_KNOWN not in said
+    with_last_known = {name for name, said in cut_off.answers.items() if LAST_KNOWN in said}
+    assert with_last_known == {
+        name for name, row in WAYS.items() if row.without_majority == LAST_KNOWN
     }
-    assert not without_last_known

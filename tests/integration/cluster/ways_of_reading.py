@@ -158,11 +158,11 @@ def read_node(client: Client) -> Answer:
     return _first(reversed(changes))
 
 
-def watch(after: int, *, locks: bool = False) -> Way:
+def watch(after: int, *, locks: bool = False, **options: bool) -> Way:
     def answers(program: Program) -> Iterator[Answer]:
         client = program.client
         begin, prefix = (client.watch_locks, LOCK) if locks else (client.watch, KEY)
-        with begin(prefix, after=after) as events:
+        with begin(prefix, after=after, **options) as events:
             yield from _of_events(events)
 
     return answers
@@ -239,12 +239,16 @@ def command_locks(program: Program) -> Iterator[Answer]:
     yield Answer(_value_in(json.loads(text)["locks"]))
 
 
-def command_watch(program: Program) -> Iterator[Answer]:
-    value = NO_STATE
-    for event in map(json.loads, program.command_lines("watch", KEY, "--after", "0", "--json")):
-        if event["reset"] or event["changes"]:
-            value = _value_in(event["changes"])
-        yield Answer(value, event["stale"])
+def command_watch(*options: str) -> Way:
+    def answers(program: Program) -> Iterator[Answer]:
+        value = NO_STATE
+        lines = program.command_lines("watch", KEY, "--after", "0", "--json", *options)
+        for event in map(json.loads, lines):
+            if event["reset"] or event["changes"]:
+                value = _value_in(event["changes"])
+            yield Answer(value, event["stale"])
+
+    return answers
 
 
 # --- the gateway --------------------------------------------------------------------------------
@@ -331,12 +335,15 @@ KEY_WAYS = {
     "scan": Row(call(lambda client: _first(client.scan(KEY)))),
     "read_node": Row(call(read_node)),
     "ttl": Row(call(lambda client: _of_ttl(getattr(client.ttl(KEY), "ttl_s", None)))),
-    "watch(after=0)": Row(watch(0), LAST_KNOWN),
-    "watch(after=0).wait(5)": Row(first_wait, LAST_KNOWN),
-    "async watch(after=0)": Row(async_watch, LAST_KNOWN),
-    "watch older than the history": Row(watch(FORGOTTEN), LAST_KNOWN),
+    "watch(after=0)": Row(watch(0), ONLY_THE_MARK),
+    "watch(after=0, stale=True)": Row(watch(0, stale=True), LAST_KNOWN),
+    "watch(after=0).wait(5)": Row(first_wait, ONLY_THE_MARK),
+    "async watch(after=0)": Row(async_watch, ONLY_THE_MARK),
+    "watch older than the history": Row(watch(FORGOTTEN), ONLY_THE_MARK),
+    "the same with stale=True": Row(watch(FORGOTTEN, stale=True), LAST_KNOWN),
     "raftpi get": Row(command("get", KEY)),
-    "raftpi watch --after 0": Row(command_watch, LAST_KNOWN),
+    "raftpi watch --after 0": Row(command_watch(), ONLY_THE_MARK),
+    "raftpi watch --after 0 --stale": Row(command_watch("--stale"), LAST_KNOWN),
     "raftpi watch --after 0 --exec": Row(command_exec(0), None),
     "raftpi watch --exec, older than the history": Row(command_exec(FORGOTTEN), None),
     "GET /v1/kv/KEY": Row(http(f"/v1/kv/{KEY}")),
@@ -346,9 +353,10 @@ KEY_WAYS = {
     "long poll after 0": Row(http(f"/v1/kv/{KEY}?after=0")),
     "long poll after 0 for 1 s": Row(http(f"/v1/kv/{KEY}?after=0&wait=1s")),
     "long poll older than the history": Row(http(f"/v1/kv/{KEY}?after={FORGOTTEN}&wait=60s")),
-    "event stream after 0": Row(event_stream("&after=0"), LAST_KNOWN),
+    "event stream after 0": Row(event_stream("&after=0"), ONLY_THE_MARK),
+    "event stream with stale=true": Row(event_stream("&after=0&stale=true"), LAST_KNOWN),
     "event stream older than the history": Row(
-        event_stream(headers={"Last-Event-ID": str(FORGOTTEN)}), LAST_KNOWN
+        event_stream(headers={"Last-Event-ID": str(FORGOTTEN)}), ONLY_THE_MARK
     ),
     "MicroPython get": Row(micropython(f"get({KEY!r})")),
     "MicroPython watch_key": Row(micropython(f"watch_key({KEY!r}).wait()")),
@@ -356,8 +364,9 @@ KEY_WAYS = {
 LOCK_WAYS = {
     "locks": Row(call(lambda client: _first(client.locks(LOCK)))),
     "leader": Row(call(lambda client: _answer(client.election(LOCK).leader()))),
-    "watch_locks(after=0)": Row(watch(0, locks=True), LAST_KNOWN),
-    "watch_locks older than the history": Row(watch(FORGOTTEN, locks=True), LAST_KNOWN),
+    "watch_locks(after=0)": Row(watch(0, locks=True), ONLY_THE_MARK),
+    "watch_locks(after=0, stale=True)": Row(watch(0, locks=True, stale=True), LAST_KNOWN),
+    "watch_locks older than the history": Row(watch(FORGOTTEN, locks=True), ONLY_THE_MARK),
     "observe": Row(observe, None),
     "observe(unknown=)": Row(observe_with_unknown, ONLY_THE_MARK),
     "async observe": Row(async_observe, None),

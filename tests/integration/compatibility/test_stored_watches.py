@@ -47,7 +47,7 @@ def check_after_a_power_cut(client: Client) -> None:
     """The snapshot of the lone node has the open valve."""
     command("cluster", "start", "1")
     start("web", *own(1), "--listen", LISTEN)
-    with client.watch("home/", after=0) as watch:
+    with client.watch("home/", after=0, stale=True) as watch:
         same(told(watch.wait(5)), (False, True, {}))
         same([one.has_caught_up for one in client.status()], [False])
         soon(lambda: status_of("GET", "/v1/kv/home/valve?after=0&wait=1s", at=GATEWAY), 503)
@@ -70,15 +70,15 @@ def check_without_a_majority(client: Client) -> None:
     command("cluster", "kill", "3")
     same(told(running.wait(PATIENCE_S)), (False, True, {}))
 
-    lines = printed_by("watch", "home/", "--after", "0")
+    lines = printed_by("watch", "home/", "--after", "0", "--stale")
     runs = printed_by(
         "watch", "--exact", "home/valve", "--after", "0", "--exec", 'echo "$RAFTPI_CHANGE"'
     )
     leaders = []
     observed = client.election("controller").observe()
     threading.Thread(target=lambda: leaders.append(next(observed)), daemon=True).start()
-    stream = opened("GET", "/v1/watch?prefix=home/&after=0", at=GATEWAY)
-    new = client.watch("home/", after=0)
+    stream = opened("GET", "/v1/watch?prefix=home/&after=0&stale=true", at=GATEWAY)
+    new = client.watch("home/", after=0, stale=True)
     same(told(new.wait(5)), (True, True, HOME))
     same(next_reset(stream), (True, HOME))
     soon(lambda: [line.split("\t")[1:] for line in lines()[:1]], [["reset", "stale"]])

@@ -93,18 +93,24 @@ def test_no_change_is_said_to_be_missing_before_all_have_come(client: FakeClient
 
 def test_the_last_known_keys_are_marked_in_the_output(client: FakeClient, run: Run) -> None:
     client.events = [event(57, is_reset=True, is_stale=True), event(60, is_reset=True)]
-    _, output, notes = run("watch", "--after", "0")
+    _, output, notes = run("watch", "--after", "0", "--stale")
+    assert client.is_watch_stale
     assert output == "57\treset\tstale\n60\treset\n"
     assert notes.endswith("raftpi: a majority is back\n")
 
 
-def test_a_program_does_not_run_for_the_last_known_keys(
-    client: FakeClient, run: Run, tmp_path: Path
-) -> None:
-    client.events = [event(57, PUT, is_reset=True, is_stale=True), event(60, is_reset=True)]
+def test_a_file_does_not_follow_the_last_known_value(run: Run, tmp_path: Path) -> None:
+    code, _, err = run("watch", "hosts", "--file", str(tmp_path / "hosts"), "--stale")
+    assert code == 2
+    assert "--file cannot be used with --stale" in err
+
+
+def test_a_program_waits_for_the_current_keys(client: FakeClient, run: Run, tmp_path: Path) -> None:
+    client.events = [event(0, is_stale=True), event(60, is_reset=True)]
     log = tmp_path / "log"
     run("watch", "--after", "0", "--exec", f"echo $RAFTPI_CHANGED_REVISION >> {log}")
     assert log.read_text() == "60\n"
+    assert not client.is_watch_stale
 
 
 def test_a_program_runs_for_each_change_and_its_failure_is_told(

@@ -544,10 +544,11 @@ def run_on_node(cluster, node, scenario):
     asyncio.run(run_with_client())
 
 
-def test_a_stream_marks_the_last_known_keys_and_gives_them_no_id(cluster, node_without_majority):
+def test_only_a_stream_that_asks_gets_the_last_known_keys(cluster, node_without_majority):
     async def scenario(app):
-        stream = Caller(app, "/v1/watch?after=0")
-        while b"event: reset" not in stream.body:
+        stream = Caller(app, "/v1/watch?after=0&stale=true")
+        plain = Caller(app, "/v1/watch?after=0")
+        while b"event: reset" not in stream.body or b"event: stale" not in plain.body:
             await asyncio.sleep(0.001)
         assert b"id: " not in stream.body
         state = [{"key": "valve", "value": "open", "revision": 11}]
@@ -555,10 +556,31 @@ def test_a_stream_marks_the_last_known_keys_and_gives_them_no_id(cluster, node_w
             ("stale", {"stale": True}),
             ("reset", {"revision": 11, "changes": state, "stale": True}),
         ]
-        stream.disconnect()
-        await stream.request
+        assert plain.take() == [("stale", {"stale": True})]
+
+        node_without_majority.cluster.leader = 1
+        node_without_majority.cluster.stale = set()
+        while b'"stale":false' not in plain.body:
+            await asyncio.sleep(0.001)
+        assert plain.take() == [
+            ("reset", {"revision": 11, "changes": state}),
+            ("stale", {"stale": False}),
+        ]
+        for caller in stream, plain:
+            caller.disconnect()
+            await caller.request
 
     run_on_node(cluster, node_without_majority, scenario)
+
+
+def test_a_stream_refuses_a_misspelled_value_of_stale(cluster, node):
+    async def scenario(app):
+        stream = Caller(app, "/v1/watch?after=0&stale=yes")
+        await stream.request
+        assert stream.status == 400
+        assert b"`stale` must be true or false" in stream.body
+
+    run_on_node(cluster, node, scenario)
 
 
 @pytest.fixture
@@ -608,7 +630,7 @@ def test_a_long_poll_does_not_give_the_last_known_value(cluster, node_without_ma
         await poll.request
         assert poll.status == 503
         assert b"the cluster has no majority" in poll.body
-        assert node_without_majority.asked(StateRequest) == 1
+        assert node_without_majority.asked(StateRequest) == 0
 
     run_on_node(cluster, node_without_majority, scenario)
 
