@@ -34,6 +34,23 @@ LEASE_PARAMETER: Schema = {
     "schema": LEASE,
     "description": "what is written or requested ends with this lease; not with a time to live",
 }
+KEEP = "keep"
+LEASE_OR_KEEP_PARAMETER: Schema = {
+    **LEASE_PARAMETER,
+    "schema": {"anyOf": [LEASE, {"const": KEEP}]},
+    "description": f"the key ends with this lease; {KEEP}: it keeps its present lease or time to "
+    "live, if any; not with a time to live",
+}
+
+
+def keeps_lease(request: Request) -> bool:
+    """Return whether the query has `lease=keep`. Raises Problem if it has another expiry too."""
+    query = request.query_params
+    if KEEP not in query.getlist("lease"):
+        return False
+    if set(query.getlist("lease")) != {KEEP} or "ttl" in query or "ttl_s" in query:
+        raise Problem(400, f"with lease={KEEP}, give no other lease or time to live", "failed")
+    return True
 
 
 def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, object]:

@@ -62,7 +62,14 @@ from raftpi.web.endpoint import (
     object_schema,
     read_result,
 )
-from raftpi.web.expiry import DURATION, LEASE_PARAMETER, TTL_PARAMETERS, refuse_expiry, with_expiry
+from raftpi.web.expiry import (
+    DURATION,
+    LEASE_OR_KEEP_PARAMETER,
+    TTL_PARAMETERS,
+    keeps_lease,
+    refuse_expiry,
+    with_expiry,
+)
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
 from raftpi.web.tracing import note_write
 from raftpi.web.watches import SharedWatches, WatchStream, while_connected
@@ -113,8 +120,7 @@ class Precondition:
         named = re.fullmatch(r'"([1-9][0-9]{0,17})"', self._match or "")
         revision = int(named[1]) if named else self._revision or 0
         if not self.holds(revision):
-            found = (await read_result(client.ask(Get(key=operation.key)))).items
-            revision = found[0].revision if found else 0
+            revision = await _revision_of(client, operation.key)
         for _ in range(ATTEMPT_COUNT):
             self._check(revision)
             committed = await client.submit(replace(operation, revision=revision))
@@ -132,12 +138,30 @@ class Precondition:
         conditions: tuple[RevisionIs, ...] = ()
         for _ in range(ATTEMPT_COUNT):
             if self._is_given:
-                found = (await read_result(client.ask(Get(key=operation.key)))).items
-                revision = found[0].revision if found else 0
+                revision = await _revision_of(client, operation.key)
                 self._check(revision)
                 conditions = (RevisionIs(key=operation.key, revision=revision),)
             command = replace(expiry, conditions=conditions, operations=(operation,))
             result = await run_command(request, command)
+            if isinstance(result, Changed):
+                return changed_document(result)
+        raise Problem(503, "other clients change this key all the time", "failed")
+
+    async def write_keeping_lease(self, request: Request, operation: Put) -> Document:
+        """Do the same as `write`, but the key keeps its lease or time to live, if it has any."""
+        client, key = client_of(request), operation.key
+        client.check(operation)
+        for _ in range(ATTEMPT_COUNT):
+            revision = await _revision_of(client, key)
+            self._check(revision)
+            # Read after the revision: if the key still has that at the write, it has this lease.
+            expiry = await read_result(client.ttl(key))
+            command = Transaction(
+                conditions=(RevisionIs(key=key, revision=revision),),
+                operations=(operation,),
+                lease=(expiry and expiry.lease) or 0,
+            )
+            result = await _submit_command(request, command)
             if isinstance(result, Changed):
                 return changed_document(result)
         raise Problem(503, "other clients change this key all the time", "failed")
@@ -149,14 +173,24 @@ class Precondition:
             raise Problem(412, detail, "failed", etag(revision) if revision else None)
 
 
+async def _revision_of(client: CheckedClient, key: bytes) -> int:
+    found = (await read_result(client.ask(Get(key=key)))).items
+    return found[0].revision if found else 0
+
+
 async def run_command(request: Request, command: ClientCommand) -> ExtendedResult:
     """Run a command. Raises Problem if its lease has ended."""
+    result = await _submit_command(request, command)
+    if isinstance(result, NoLease):
+        raise Problem(404, NO_LEASE, "failed")
+    return result
+
+
+async def _submit_command(request: Request, command: ClientCommand) -> ExtendedResult:
     try:
         result = await client_of(request).submit_command(command)
     except LeaseLost:
-        result = NoLease()
-    if isinstance(result, NoLease):
-        raise Problem(404, NO_LEASE, "failed")
+        return NoLease()
     if isinstance(result, Changed | LockRequested):
         leader = gateway_of(request).feed.leader()
         note_write(result.revision, leader.voter_count if leader else 1)
@@ -235,12 +269,13 @@ async def read(request: Request) -> Response:
 
 @calls_cluster
 async def ttl(request: Request) -> Response:
-    """Return the time to live of a key, and what is left of it."""
+    """Return the time to live of a key, what is left of it, and its lease."""
     key = key_of(request)
     found = await read_result(client_of(request).ttl(key))
     if found is None:
         raise Problem(404, "there is no such key")
-    return JsonResponse({**json_text("key", key), "ttl_s": found.ttl_s, "left_s": found.left_s})
+    expiry = {"ttl_s": found.ttl_s, "left_s": found.left_s, "lease": found.lease}
+    return JsonResponse({**json_text("key", key), **expiry})
 
 
 async def get(request: Request) -> Response:
@@ -272,11 +307,14 @@ async def _get(request: Request) -> Response:
 async def put(request: Request) -> Response:
     """Set a key to the body of the request. The query may let it expire."""
     operation = Put(key=key_of(request), value=await body_of(request))
-    expiry = with_expiry(request, {})
-    if not expiry:
-        return await _write(request, operation)
     precondition = Precondition(request)
-    outcome = await precondition.write_with_expiry(request, operation, parse_transaction(expiry))
+    if keeps_lease(request):
+        outcome = await precondition.write_keeping_lease(request, operation)
+    elif expiry := with_expiry(request, {}):
+        command = parse_transaction(expiry)
+        outcome = await precondition.write_with_expiry(request, operation, command)
+    else:
+        return await _write(request, operation)
     return JsonResponse(outcome, headers={"ETag": f'"{outcome["revision"]}"'})
 
 
@@ -503,7 +541,7 @@ ENDPOINTS = (
         handler=put,
         allows_limited=True,
         summary="Set the value of a key to the body of the request",
-        parameters=(*_CONDITIONS, _REVISION, *TTL_PARAMETERS, LEASE_PARAMETER),
+        parameters=(*_CONDITIONS, _REVISION, *TTL_PARAMETERS, LEASE_OR_KEEP_PARAMETER),
         body={},
         response={"anyOf": [_COMMITTED, CHANGED]},
         headers=_ETAG,
@@ -529,6 +567,7 @@ ENDPOINTS = (
             key=nullable(TEXT),
             ttl_s=nullable(NUMBER),
             left_s=nullable(NUMBER),
+            lease=nullable(COUNT),
         ),
         errors=(400, 404),
     ),

@@ -31,6 +31,7 @@ from raftpi.command import (
     pack_result,
     pack_written,
     unpack_command,
+    unpack_found,
     unpack_gets,
     unpack_listing,
     unpack_query,
@@ -299,3 +300,12 @@ def test_the_error_describes_what_is_wrong_with_a_result(fields: list[object], t
 def test_a_malformed_listing_is_a_protocol_error(fields: list[object]) -> None:
     with pytest.raises(ProtocolError, match="malformed listing"):
         unpack_listing(msgpack.packb(fields))
+
+
+@pytest.mark.parametrize("lease", [0, 1, 1 << 41])
+def test_the_answer_to_a_get_names_the_lease_and_stays_a_listing(lease: int) -> None:
+    answer = pack_found(b"k", b"v", 3, lease)
+    row, found_lease = unpack_found(answer)
+    assert (tuple(row), found_lease) == ((b"k", b"v", 3), lease)
+    item = Item(key=b"k", value=b"v", revision=3)
+    assert unpack_listing(answer) == Listing(items=(item,), more=False)

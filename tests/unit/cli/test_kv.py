@@ -30,7 +30,7 @@ def test_put_prints_the_log_index(client: FakeClient, run: Run) -> None:
     ("found", "printed"),
     [
         (TimeToLive(ttl_s=31_536_000, left_s=31_535_999.5), (0, "31535999.500\n")),
-        (TimeToLive(ttl_s=30, left_s=0), (0, "0.000\n")),
+        (TimeToLive(ttl_s=30, left_s=0, lease=7), (0, "0.000\n")),
         (TimeToLive(ttl_s=None, left_s=None), (0, "lasting\n")),
         (None, (1, "")),
     ],
@@ -42,6 +42,7 @@ def test_ttl_tells_expiring_lasting_and_missing_keys_apart(client, run, found, p
     assert ("no such key" in err) == (found is None)
     code, out, _ = run("ttl", "-5C", "--json")
     times = {"ttl_s": found and found.ttl_s, "left_s": found and found.left_s}
+    times["lease"] = found and found.lease
     assert (code, json.loads(out)) == (printed[0], {"key": "-5C", "exists": bool(found), **times})
 
 

@@ -7,7 +7,8 @@ from functools import reduce
 
 import pytest
 
-from raftpi.client import AsyncClient, Client, to_json
+from raftpi.client import AsyncClient, Client, Put, to_json
+from raftpi.coordination import Transaction
 from raftpi.errors import LeaseLost, Timeout, Unavailable, UsageError
 from raftpi.transport.client_protocol import CommandRequest, QueryRequest
 from tests.support.fake_node import HANG_UP, SILENCE
@@ -36,6 +37,56 @@ def test_it_computes_again_after_the_write_of_another(cluster, client, ttl_s) ->
 
     assert client.update("n", disturbed, ttl_s=ttl_s).json() == 21
     assert client.ttl("n").ttl_s == ttl_s
+
+
+def test_a_key_keeps_its_time_to_live_or_lease(client) -> None:
+    granted = client.put("code", "1", ttl_s=3600)
+    assert client.update("code", add_one).json() == 2
+    assert (client.ttl("code").ttl_s, client.ttl("code").lease) == (3600, granted)
+    client.update("code", add_one, ttl_s=60)
+    assert client.ttl("code").ttl_s == 60
+    with client.lease(10) as lease:
+        client.update("code", add_one, lease=lease)
+        assert client.update("code", add_one).json() == 5
+    assert client.get("code") is None
+
+
+def test_updates_that_share_a_read_keep_the_lease(client) -> None:
+    granted = client.put("n", "0", ttl_s=3600)
+    functions = [add_one, lambda entry: entry] * 10
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda function: client.update("n", function), functions))
+    assert (client.get("n").json(), client.ttl("n").lease) == (10, granted)
+
+
+def test_it_computes_again_if_the_key_expires_meanwhile(cluster, client) -> None:
+    lease = client.put("n", "41", ttl_s=3600)
+    seen = []
+
+    def outlived(entry):
+        seen.append(entry and entry.json())
+        cluster.expire(lease)
+        return add_one(entry)
+
+    assert (client.update("n", outlived).json(), seen) == (1, [41, None])
+
+
+def test_it_keeps_the_lease_that_another_writer_has_given(cluster, client) -> None:
+    client.put("n", "1", ttl_s=3600)
+
+    def disturbed(entry):
+        if entry.json() == 1:
+            cluster.run(Transaction(operations=(Put("n", "10"),), ttl_ms=60_000))
+        return add_one(entry)
+
+    assert (client.update("n", disturbed).json(), client.ttl("n").ttl_s) == (11, 60)
+
+
+@pytest.mark.parametrize("ttl_s", [None, 30])
+def test_it_needs_one_read_and_one_write(cluster, client, ttl_s) -> None:
+    client.put("n", "1", ttl_s=ttl_s)
+    client.update("n", add_one)
+    assert [cluster.nodes[1].asked(kind) for kind in (QueryRequest, CommandRequest)] == [1, 2]
 
 
 def test_a_late_value_is_not_sent(cluster, client) -> None:

@@ -245,8 +245,43 @@ def test_a_body_that_may_be_misread_is_refused(http: TestClient, body: bytes, de
 
 def test_the_time_to_live_of_expiring_lasting_and_missing_keys(http: TestClient) -> None:
     http.put("/v1/kv/room/a?ttl=60s", content=b"1")
-    assert http.get("/v1/ttl/room/a").json() == {"key": "room/a", "ttl_s": 60, "left_s": 15}
+    expiring = {"key": "room/a", "ttl_s": 60, "left_s": 15, "lease": 11}
+    assert http.get("/v1/ttl/room/a").json() == expiring
     http.put("/v1/kv/room/a", content=b"1")
-    assert http.get("/v1/ttl/room/a").json() == {"key": "room/a", "ttl_s": None, "left_s": None}
+    lasting = {"key": "room/a", "ttl_s": None, "left_s": None, "lease": None}
+    assert http.get("/v1/ttl/room/a").json() == lasting
     assert http.get("/v1/ttl/room").status_code == 404
     assert http.get("/v1/ttl/").status_code == 400
+
+
+@pytest.mark.parametrize(("first", "lease"), [("?ttl=60s", 11), ("", None)])
+def test_a_conditional_write_can_keep_the_lease(http: TestClient, first, lease) -> None:
+    http.put(f"/v1/kv/a{first}", content=b"1")
+    saved = http.put("/v1/kv/a?lease=keep", content=b"2", headers={"If-Match": '"11"'})
+    assert (saved.json()["revision"], saved.headers["etag"]) == (12, '"12"')
+    late = http.put("/v1/kv/a?lease=keep&revision=11", content=b"3")
+    assert (late.status_code, late.headers["etag"]) == (412, '"12"')
+    assert (http.get("/v1/kv/a").text, http.get("/v1/ttl/a").json()["lease"]) == ("2", lease)
+
+
+@pytest.mark.parametrize(("condition", "status"), [("&revision=11", 412), ("", 200)])
+def test_the_kept_lease_may_end_during_the_write(
+    http: TestClient, cluster: FakeCluster, condition: str, status: int
+) -> None:
+    http.put("/v1/kv/a?ttl=60s", content=b"1")
+    read_ttl = cluster.client.ttl
+
+    async def read_and_end(key):
+        found = await read_ttl(key)
+        cluster.client.run(EndLease(lease=11))
+        return found
+
+    cluster.client.ttl = read_and_end
+    assert http.put(f"/v1/kv/a?lease=keep{condition}", content=b"2").status_code == status
+    assert http.get("/v1/kv/a").status_code == (200 if status == 200 else 404)
+
+
+@pytest.mark.parametrize("other", ["ttl=5s", "ttl_s=5", "lease=11"])
+def test_a_kept_lease_allows_no_other_expiry(http: TestClient, other: str) -> None:
+    assert http.put(f"/v1/kv/a?{other}&lease=keep", content=b"1").status_code == 400
+    assert http.get("/v1/kv/a").status_code == 404

@@ -75,6 +75,7 @@ ROUTES = {
     "PUT /v1/kv/{key:path}": [
         ("/v1/kv/attic/a", 2, WRITE),
         ("/v1/kv/attic/a?ttl=10s", 2, WRITE),
+        ("/v1/kv/attic/a?lease=keep", 2, WRITE),
         (f"/v1/kv/attic/b?lease={KEY_LEASE}", 2, WRITE),
         (f"/v1/kv/garden/b?lease={KEY_LEASE}", 2, WRITE_ALL),
         (f"/v1/kv/attic/b?lease={MIXED_LEASE}", 2, WRITE_ALL),
