@@ -130,7 +130,10 @@ def build(site: Path) -> None:
     pyodide, wheels = download()
     shutil.rmtree(site, ignore_errors=True)
     files = site / "files"
-    shutil.copytree(DASHBOARD, files / "static")
+    # Nobody logs in here.
+    shutil.copytree(
+        DASHBOARD, files / "static", ignore=shutil.ignore_patterns("account.js", "login.js")
+    )
     shutil.copytree(SOURCES / "site", files, dirs_exist_ok=True)
     (files / "connection.js").replace(files / "static" / "connection.js")
     (files / "service-worker.js").replace(site / "service-worker.js")

@@ -7,20 +7,15 @@ let lastId = 0;
 
 gateway.addEventListener('message', ({ data }) => handlers.get(data.id)?.(data));
 
-/** Send a request, and return status, headers and bytes of the answer. */
-function exchange(method, path, body) {
+/** Send a request, and return the `Response`. The options are those of `fetch`. */
+export async function send(path, { method, body, signal }) {
   const id = ++lastId;
-  return new Promise((resolve) => {
+  const answer = await new Promise((resolve, reject) => {
     handlers.set(id, resolve);
-    gateway.postMessage({ id, method, path, headers: { 'Content-Type': 'application/json' }, body });
+    signal?.addEventListener('abort', reject);
+    gateway.postMessage({ id, method, path, body });
   }).finally(() => handlers.delete(id));
-}
-
-/** Send a request, and return the answer as `{status, json}`. Throws if there is no answer within `timeoutMs`. */
-export async function send(method, path, body, timeoutMs) {
-  const timeout = new Promise((_, reject) => { setTimeout(reject, timeoutMs, Error('no answer')); });
-  const answer = await Promise.race([exchange(method, path, body && JSON.stringify(body)), timeout]);
-  return { status: answer.status, json: JSON.parse(new TextDecoder().decode(answer.body)) };
+  return new Response(answer.body, answer);
 }
 
 /** Receive all events, as `onEvent(type, data)`. Return a function that ends this. */
@@ -36,17 +31,4 @@ export function subscribe(onEvent) {
     handlers.delete(id);
     gateway.postMessage({ id, subscribe: false });
   };
-}
-
-const urls = new Map();
-
-/** Return a URL for what `path` names. It is '' while it is being fetched; the page is drawn again soon. */
-export function resourceUrl(path) {
-  if (!urls.has(path)) {
-    urls.set(path, '');
-    exchange('GET', path).then(({ headers, body }) => {
-      urls.set(path, URL.createObjectURL(new Blob([body], { type: headers['content-type'] })));
-    });
-  }
-  return urls.get(path);
 }

@@ -1,4 +1,4 @@
-"""Access control for the HTTP gateway: tokens, login page, rate limits and checks of the browser.
+"""Access control for the HTTP gateway: tokens, rate limits and checks of the browser.
 
 `AccessControl` is ASGI middleware (https://asgi.readthedocs.io/en/latest/specs/www.html). It checks
 every request before the application receives it, and limits the size of the body.
@@ -7,7 +7,10 @@ A page of another website can make the browser of its visitor send requests to t
 browser then names the website in the headers Origin and Sec-Fetch-Site. But the website can also
 let its own domain name point to the address of this board (DNS rebinding), which only the Host
 header shows. So both are checked, even where no token is needed. The pages of
-`web.origins` are let in with a token in the Authorization header, and never with the cookie.
+`web.origins` are let in with a token.
+
+A token counts only in the Authorization header. Browsers would send a cookie to every port of the
+board, and so to other servers.
 """
 
 import asyncio
@@ -16,13 +19,11 @@ import json
 import math
 import re
 import time
-from base64 import b64encode
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping
 from functools import partial
-from hashlib import sha256
 from http import HTTPStatus
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -32,6 +33,7 @@ from raftpi.formats.endpoint import parse_endpoint
 from raftpi.rights import refused_by
 from raftpi.system.systemd import Journal
 from raftpi.web import cors
+from raftpi.web.dashboard_files import is_dashboard_file
 from raftpi.web.endpoint import CLUSTER_HEALTH, NODE_READINESS
 from raftpi.web.large_bodies import UPLOADS_BYTES, WAIT_S, ByteBudget
 from raftpi.web.token_guard import TokenGuard
@@ -56,12 +58,14 @@ DATA = (TEXT_COMMANDS, "/v1/kv/", "/v1/transaction", "/v1/leases", "/v1/locks/")
 RENEWAL = re.compile(r"/v1/leases/[0-9]+/renew")
 HEADERS = {
     b"x-content-type-options": b"nosniff",
-    # With "no-referrer", a form would have the origin "null".
+    # With "no-referrer", a write of the page would have the origin "null".
     b"referrer-policy": b"same-origin",
     b"cross-origin-opener-policy": b"same-origin",
     b"cross-origin-resource-policy": b"same-origin",
     b"cache-control": b"no-store",
 }
+# Release 0.9.0 has left the token in this cookie, for 30 days.
+OLD_COOKIE = b"raftpi_token="
 # An SVG image contains its own style. Everything else is forbidden.
 IMAGE_POLICY = b"default-src 'none'; style-src 'unsafe-inline'"
 
@@ -103,8 +107,8 @@ class AccessControl:
         pages = [urlsplit(member.web) for member in config.members if member.web]
         sources = " ".join(["'self'", *(f"{page.scheme}://{page.netloc}" for page in pages)])
         self._policy = (
-            f"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "
-            f"{sources}; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
+            f"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; "
+            f"connect-src {sources}; form-action 'none'; frame-ancestors 'none'; base-uri 'none'"
         ).encode()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -121,8 +125,6 @@ class AccessControl:
         status = 0
         headers = dict(scope["headers"])
         origin = self._named_origin(scope, headers)
-        if origin:
-            headers.pop(b"cookie", None)
 
         async def send_with_headers(message: Message) -> None:
             nonlocal status
@@ -131,6 +133,7 @@ class AccessControl:
                 message["headers"] = self._add_headers(path, message.get("headers", []))
                 if self._origins:
                     message["headers"] += cors.response_headers(origin)
+                message["headers"] += _expire_old_cookie(headers)
             await send(message)
 
         if path == NODE_READINESS and method in READ_METHODS:
@@ -140,11 +143,13 @@ class AccessControl:
             return
         try:
             self._check(scope, headers, client, is_named_origin=bool(origin))
-            if path == CLUSTER_HEALTH and method in READ_METHODS and self._is_anonymous(headers):
+            # The dashboard's files contain no data, and have the form that asks for the token.
+            is_public = path == CLUSTER_HEALTH or is_dashboard_file(path)
+            if is_public and method in READ_METHODS and self._is_anonymous(headers):
                 state.update(user="", role=READ, is_anonymous=True)
                 await self._app(scope, replayed(b"", receive), send_with_headers)
                 return
-            token = await self._identify(scope, headers, receive, may_log_in=not origin)
+            token = await self._identify(path, headers)
             await self._serve(scope, headers, token, receive, send_with_headers)
         except GuardResponse as answer:
             if str(answer):
@@ -216,40 +221,20 @@ class AccessControl:
                 "A proxy must pass Host on unchanged (nginx: proxy_set_header Host $http_host)",
             )
 
-    async def _identify(
-        self, scope: Scope, headers: Mapping[bytes, bytes], receive: Receive, *, may_log_in: bool
-    ) -> Token | None:
+    async def _identify(self, path: str, headers: Mapping[bytes, bytes]) -> Token | None:
         """Return the user's token, or None if the gateway has no tokens."""
         if self._tokens is None:
             return None
-        method, is_log_in = scope["method"], may_log_in and scope["path"] == LOGIN_PATH
-        if is_log_in and method == "POST":
-            secret = token_in_form(await _body(receive, FORM_BYTES))
-        else:
-            is_log_in = False
-            secret = token_in_headers(headers)
+        secret = token_in_headers(headers)
         holder = self._tokens.holder(secret) if secret else None
-        if holder is not None and is_log_in:
-            cookie = cookie_with(secret, is_encrypted=scope["scheme"] == "https")
-            raise GuardResponse(303, "", {b"location": b"/", b"set-cookie": cookie})
-        if holder is not None and scope["path"] == LOGIN_PATH and method == "GET":
-            raise GuardResponse(303, "", {b"location": b"/"})
         if holder is not None:
             return holder
-        if scope["path"] == HEALTH:
+        if path == HEALTH:
             raise GuardResponse(200)
         if secret:
             await self._sleep(WRONG_TOKEN_S)
         reason = INVALID_TOKEN if secret else "no token"
-        if not is_log_in and not (method == "GET" and b"text/html" in headers.get(b"accept", b"")):
-            raise GuardResponse(401, reason, {b"www-authenticate": b"Bearer"})
-        # Over plain http, browsers do not say where a request comes from.
-        may_be_link = headers.get(b"sec-fetch-site", b"cross-site") == b"cross-site"
-        page = login_page(
-            reloads=may_be_link and not secret and scope["path"] == "/", was_wrong=is_log_in
-        )
-        policy = {b"content-security-policy": LOGIN_POLICY, b"www-authenticate": b"Bearer"}
-        raise GuardResponse(401, reason if secret else "", policy, page)
+        raise GuardResponse(401, reason, {b"www-authenticate": b"Bearer"})
 
     async def _serve(
         self,
@@ -363,14 +348,10 @@ class GuardResponse(Exception):
     """
 
     def __init__(
-        self,
-        status: int,
-        reason: str = "",
-        headers: Mapping[bytes, bytes] | None = None,
-        page: bytes = b"",
+        self, status: int, reason: str = "", headers: Mapping[bytes, bytes] | None = None
     ) -> None:
         super().__init__(reason)
-        self.status, self.headers, self.page = status, headers or {}, page
+        self.status, self.headers = status, headers or {}
 
 
 def _admit(scope: Scope, token: Token | None) -> None:
@@ -385,6 +366,17 @@ def _admit(scope: Scope, token: Token | None) -> None:
         and scope["path"] != TEXT_COMMANDS
     ):
         raise GuardResponse(403, f"{token.name} may only read")
+
+
+def token_in_headers(headers: Mapping[bytes, bytes]) -> bytes:
+    """Return the token of `Authorization: Bearer` (RFC 6750), or b""."""
+    scheme, _, token = headers.get(b"authorization", b"").partition(b" ")
+    return token.strip() if scheme.lower() == b"bearer" else b""
+
+
+def _expire_old_cookie(headers: Mapping[bytes, bytes]) -> list[tuple[bytes, bytes]]:
+    has_cookie = OLD_COOKIE in headers.get(b"cookie", b"")
+    return [(b"set-cookie", OLD_COOKIE + b"; Path=/; Max-Age=0")] if has_cookie else []
 
 
 def _open_tokens(web: WebSection, journal: Journal) -> Tokens | None:
@@ -422,9 +414,9 @@ async def _body(receive: Receive, limit_bytes: int) -> bytes:
 
 
 async def _send(answer: GuardResponse, send: Send, detail: str) -> None:
-    """Send the login page, or an error in the same format as the application (RFC 9457)."""
-    body, kind = answer.page, b"text/html; charset=utf-8"
-    if not body and answer.status >= 400:
+    """Send the response; an error has the same format as in the application (RFC 9457)."""
+    body, kind = b"", b"text/plain"
+    if answer.status >= 400:
         title = HTTPStatus(answer.status).phrase
         document = {"type": "about:blank", "title": title, "status": answer.status}
         document |= {"detail": detail} if detail else {}
@@ -509,73 +501,6 @@ def replayed(body: bytes, receive: Receive) -> Receive:
         return first.pop() if first else await receive()
 
     return receive_body_first
-
-
-# --- The login page and its cookie ---
-
-LOGIN_PATH = "/login"
-COOKIE = "raftpi_token"
-COOKIE_S = 30 * 86_400
-FORM_BYTES = 4096
-_STYLE = (
-    "body{font:1.1rem/1.5 system-ui,sans-serif;display:grid;place-content:center;min-height:90vh}"
-    "input,button{font:inherit;display:block;box-sizing:border-box;width:18rem;max-width:90vw;"
-    "margin:.5rem 0;padding:.5rem}"
-)
-# People copy the address for others, and only a link to / keeps the login.
-_SCRIPT = "history.replaceState(null,'','/')"
-_PAGE = (
-    '<!doctype html><html lang="en"><meta charset="utf-8">'
-    '<meta name="viewport" content="width=device-width"><meta name="color-scheme" '
-    'content="light dark">{}<title>Log in</title><style>{}</style><main><h1>Log in</h1>'
-    '<form method="post" action="{}"><label for="token">Token</label><input id="token" '
-    'name="token" type="password" autocomplete="current-password" required autofocus>'
-    "<button>Log in</button></form>{}</main><script>{}</script></html>"
-)
-_RELOAD = f'<meta http-equiv="refresh" content="0; url={LOGIN_PATH}">'
-_WRONG = '<p role="alert">This token is not valid.</p>'
-LOGIN_POLICY = (
-    f"default-src 'none'; style-src 'sha256-{b64encode(sha256(_STYLE.encode()).digest()).decode()}'"
-    f"; script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
-    "; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
-).encode()
-
-
-def login_page(*, reloads: bool, was_wrong: bool) -> bytes:
-    """Return the login page. It needs no script, and does not show which cluster is behind it.
-
-    After a click on a link of another website, the browser does not send the cookie, because it is
-    SameSite=Strict. A page that `reloads` goes on to LOGIN_PATH. That request has the cookie, and
-    can only lead to the dashboard: a link must not start anything else, such as a backup.
-    """
-    reload = _RELOAD if reloads else ""
-    problem = _WRONG if was_wrong else ""
-    return _PAGE.format(reload, _STYLE, LOGIN_PATH, problem, _SCRIPT).encode()
-
-
-def token_in_form(body: bytes) -> bytes:
-    """Return the token from the login form, without spaces that were pasted with it."""
-    fields = parse_qs(body.decode("latin-1"))
-    return fields.get("token", [""])[0].strip().encode()
-
-
-def token_in_headers(headers: Mapping[bytes, bytes]) -> bytes:
-    """Return the token of `Authorization: Bearer` (RFC 6750), else of the cookie, else b""."""
-    scheme, _, token = headers.get(b"authorization", b"").partition(b" ")
-    if scheme:
-        return token.strip() if scheme.lower() == b"bearer" else b""
-    for cookie in headers.get(b"cookie", b"").split(b";"):
-        name, _, value = cookie.strip().partition(b"=")
-        if name == COOKIE.encode():
-            return value
-    return b""
-
-
-def cookie_with(token: bytes, *, is_encrypted: bool) -> bytes:
-    """Return the Set-Cookie header. After an encrypted request, the cookie needs encryption."""
-    secure = "; Secure" if is_encrypted else ""
-    attributes = f"; Path=/; Max-Age={COOKIE_S}; HttpOnly; SameSite=Strict{secure}"
-    return f"{COOKIE}=".encode() + token + attributes.encode()
 
 
 # --- Requests from other websites ---

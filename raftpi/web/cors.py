@@ -1,7 +1,6 @@
 """The headers that let the pages of a named origin use the gateway (CORS).
 
-https://fetch.spec.whatwg.org/#http-cors-protocol. There is no Access-Control-Allow-Credentials, so
-a browser shows a page no response to a request with cookies.
+https://fetch.spec.whatwg.org/#http-cors-protocol.
 """
 
 from collections.abc import Mapping

@@ -32,6 +32,11 @@ def dashboard_routes(directory: Path = DIRECTORY) -> list[Route]:
     return [Route(path, compressed, methods=["GET"]) for path in ("/", "/static/{name:path}")]
 
 
+def is_dashboard_file(path: str) -> bool:
+    """Return whether a request for this path goes to `dashboard_routes`."""
+    return path == "/" or path.startswith("/static/")
+
+
 class _Files(StaticFiles):
     def __init__(self, directory: Path) -> None:
         # The playground's gateway has no such directory, and is never asked for a file.

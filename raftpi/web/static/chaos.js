@@ -1,5 +1,5 @@
 // Fault injection: choose a drill, start it, follow it, and read its result.
-import { formatCount, help, html, PageElement, request, resourceUrl, state } from './gateway.js';
+import { fetchFile, formatCount, help, html, PageElement, redraw, request, state } from './gateway.js';
 
 const PHASES = { before: 'Preparing', fault: 'Fault active', after: 'Recovering', judging: 'Checking the result' };
 const RETRY_MS = 2000;
@@ -23,7 +23,24 @@ function rogueView({ term_before: before, term_after: after, term_without_pre_vo
     <p class="row"><span class="notice">┄ without pre-vote: term ${without}</span> <span>— real: term ${after}</span></p></figure>`;
 }
 
-const resultView = ({ id, verdict }, chooseAnother) => html`
+let files = {}; // of the result that is shown
+
+/** Return URLs for the `report` and the `diagram` of a drill, as soon as they are loaded. A link to the gateway would not send the token. */
+function filesOf({ id, verdict }) {
+  const drill = JSON.stringify([id, verdict]); // a restarted gateway numbers its drills from 1 again
+  if (files.drill !== drill) {
+    for (const url of [files.report, files.diagram]) URL.revokeObjectURL(url);
+    const loading = { drill };
+    files = loading;
+    Promise.all([fetchFile(`/v1/drills/${id}`), fetchFile(`/v1/drills/${id}.svg`)]).then((blobs) => {
+      [loading.report, loading.diagram] = blobs.map((blob) => URL.createObjectURL(blob));
+      redraw();
+    }, () => setTimeout(() => { loading.drill = ''; }, RETRY_MS));
+  }
+  return files;
+}
+
+const resultView = ({ id, verdict }, { report, diagram }, chooseAnother) => html`
   <p class="verdict">${verdict.passed ? '✓' : '✗'} ${verdict.text}</p>
   ${verdict.rogue ? rogueView(verdict.rogue) : ''}
   <dl class="verdicts">${[
@@ -34,16 +51,17 @@ const resultView = ({ id, verdict }, chooseAnother) => html`
     ['linearizable', verdict.linearizable],
     ['failed / unknown', `${verdict.failed_count} / ${verdict.unknown_count}`],
   ].map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-  <details><summary>Show the diagram</summary><a href=${resourceUrl(`/v1/drills/${id}.svg`)}><img src=${resourceUrl(`/v1/drills/${id}.svg`)} alt="Writes, leaders and the fault over time"></a></details>
+  ${diagram && html`<details><summary>Show the diagram</summary>
+    <a href=${diagram} download="drill-${id}.svg"><img src=${diagram} alt="Writes, leaders and the fault over time"></a></details>`}
   <p class="row"><button class="primary" @click=${chooseAnother}>Inject another fault</button>
-    <a href=${resourceUrl(`/v1/drills/${id}`)} download="drill-${id}.json" aria-describedby="help-save">Save the report</a></p>
+    ${report && html`<a href=${report} download="drill-${id}.json" aria-describedby="help-save">Save the report</a>`}</p>
   ${help('save', 'A JSON file with the settings and everything that was measured.')}`;
 
 /** A running drill, or its result. `rogue` has the terms for the two curves, if they are known. */
 const drillView = (drill, rogue, end, chooseAnother) => html`
   <div class="drill" tabindex="-1" data-phase=${drill.phase}>
     <h3>${drill.title}</h3>
-    ${drill.verdict ? resultView(drill, chooseAnother) : html`<p><b>${PHASES[drill.phase]}</b></p>
+    ${drill.verdict ? resultView(drill, filesOf(drill), chooseAnother) : html`<p><b>${PHASES[drill.phase]}</b></p>
       <progress max=${drill.duration_ms} .value=${drill.elapsed_ms} aria-label="Progress"></progress>
       <ul>${drill.said.map((line) => html`<li>${line}</li>`)}</ul>
       ${drill.drill === 'rogue' && rogue ? rogueView(rogue) : ''}

@@ -70,7 +70,7 @@ customElements.define('raft-headline', class extends PageElement {
       ${isDisconnected && others.length ? html`<nav aria-label="Dashboards of the other nodes">Go to ${others.map(({ name, url }) => html`
         <a href=${url}>${name}</a> `)}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
-      <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button></p>`;
+      <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button><raft-logout></raft-logout></p>`;
   }
 });
 

@@ -1,43 +1,40 @@
 // The connection to the gateway of a board: requests and live events.
 // The playground has a file of the same name, whose gateway runs in the browser.
+import { authorization, isLoginShown, showLogin } from './login.js';
 
-const SILENCE_MS = 2500; // how long an answer that says why there are no events may take
-
-/** Send a request, and return the answer as `{status, json}`. Throws if there is no answer within `timeoutMs`. */
-export async function send(method, path, body, timeoutMs) {
-  const response = await fetch(resourceUrl(path), {
-    method,
-    headers: { 'Content-Type': 'application/json' },
-    body: body && JSON.stringify(body),
-    signal: AbortSignal.timeout(timeoutMs),
-  });
-  return { status: response.status, json: await response.json() };
+/** Send a request with the user's token, and return the `Response`. `options` are those of `fetch`. */
+export async function send(path, options) {
+  // The page of `raftpi show` is below a secret path.
+  const response = await fetch(`.${path}`, { ...options, headers: authorization() });
+  if (response.status === 401) showLogin();
+  return response;
 }
 
 /**
  * Receive all events, as `onEvent(type, data)`. Return a function that ends this.
- * `onError(reason)` is called whenever the connection breaks. The reason is '' if the gateway gave none.
+ * `onError(reason)` is called when the connection breaks. The reason is '' if the gateway gave none.
  */
 export function subscribe(onEvent, onError) {
-  const source = new EventSource(resourceUrl('/v1/events'));
-  for (const type of ['past', 'cluster', 'drill', 'happening', 'term', 'sample', 'keys', 'locks', 'services']) {
-    source.addEventListener(type, (event) => onEvent(type, JSON.parse(event.data)));
+  const controller = new AbortController();
+  if (!isLoginShown()) {
+    readEvents(onEvent, controller.signal).catch(() => '').then((reason) => controller.signal.aborted || onError(reason));
   }
-  source.onerror = async () => {
-    // After an answer with an error status, an EventSource gives up.
-    onError(source.readyState === EventSource.CLOSED ? await findRefusal() : '');
-  };
-  return () => source.close();
+  return () => controller.abort();
 }
 
-/** Find out why there are no events, for an EventSource does not show it. If the token is no longer valid, load the login page. */
-async function findRefusal() {
-  const response = await fetch(resourceUrl('/v1/events'), { signal: AbortSignal.timeout(SILENCE_MS) }).catch(() => null);
-  if (response?.status === 401) location.reload();
-  if (response?.status === 503) return (await response.json()).detail;
-  response?.body.cancel();
+/** Read server-sent events until their end, and return the reason. An `EventSource` cannot send the token. */
+async function readEvents(onEvent, signal) {
+  const response = await send('/v1/events', { signal });
+  if (!response.ok) return response.status === 503 ? (await response.json()).detail : '';
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let part = await reader.read(); !part.done; part = await reader.read()) {
+    const events = (rest + part.value).split('\n\n');
+    rest = events.pop();
+    for (const event of events) {
+      const [, type, data] = /event: (\w+)\ndata: (.*)/s.exec(event);
+      onEvent(type, JSON.parse(data));
+    }
+  }
   return '';
 }
-
-/** Return the URL under which a link or an image gets what `path` names. '' while it is not available yet. */
-export const resourceUrl = (path) => `.${path}`; // the page of `raftpi show` is below a secret path

@@ -1,8 +1,8 @@
 // What the gateway has sent, requests to it, and the base class of the page's elements.
-import { resourceUrl, send, subscribe } from './connection.js';
+import { send, subscribe } from './connection.js';
 import { html, render, svg } from './vendor/lit-html.js';
 
-export { html, resourceUrl, svg };
+export { html, svg };
 
 const SILENCE_MS = 2500; // the gateway sends an event at least once a second
 const CHECK_INTERVAL_MS = 250;
@@ -49,14 +49,23 @@ export const help = (name, text) => html`<small class="help" id="help-${name}">$
 export const formatCount = (number) => number.toLocaleString('en');
 export const formatMeasurement = (number) => number.toLocaleString('en', { maximumSignificantDigits: 3 });
 
-/** Send a request and return the answer's JSON. Throws `{detail, outcome}`; without an answer the outcome is "unknown". */
-export async function request(method, path, body) {
-  const { status, json } = await send(method, path, body, REQUEST_TIMEOUT_MS).catch(() => {
-    throw { detail: 'The gateway does not answer.', outcome: 'unknown' };
-  });
-  if (status >= 400) throw { detail: json.title, outcome: 'failed', ...json };
-  return json;
+/** Send a request, and return what `read` makes of the `Response`. Throws `{status, detail, outcome}`. */
+async function exchange(path, options, read) {
+  const noAnswer = () => { throw { detail: 'The gateway does not answer.', outcome: 'unknown' }; };
+  const response = await send(path, options).catch(noAnswer);
+  if (response.ok) return read(response).catch(noAnswer);
+  // The error page of a proxy does not say what has become of the request.
+  const problem = await response.json().catch(noAnswer);
+  throw { detail: problem.title, outcome: response.status < 500 ? 'failed' : 'unknown', ...problem };
 }
+
+/** Send a request with a text or an object as its body, and return the answer's JSON. Throws as `exchange` does. */
+export const request = (method, path, body) => exchange(path, {
+  method, body: typeof body === 'object' ? JSON.stringify(body) : body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+}, (response) => response.json());
+
+/** Return the whole file at `path` as a `Blob`. Throws as `exchange` does. */
+export const fetchFile = (path) => exchange(path, { method: 'GET' }, (response) => response.blob());
 
 const append = (name) => (item) => { state[name] = [...state[name], item].slice(-KEPT_COUNT); };
 
@@ -89,7 +98,7 @@ let connectedAt = 0;
 function connect() {
   connectedAt = performance.now();
   unsubscribe = subscribe((type, data) => {
-    eventHandlers[type](data);
+    eventHandlers[type]?.(data);
     Object.assign(state, { isDisconnected: false, refusal: '' });
     redraw();
   }, showDisconnected);

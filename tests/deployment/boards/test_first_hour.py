@@ -80,8 +80,8 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
     assert PASSWORD not in printed
     assert token not in printed
     (address,) = re.findall(r"Dashboard: (\S+)", printed)
-    assert laptop.run(f"curl -so /dev/null -w '%{{http_code}}' {address}") == "401"
-    assert "<html" in laptop.run(f"curl -fsS -H 'Authorization: Bearer {token}' {address}")
+    assert laptop.run(f"curl -so /dev/null -w '%{{http_code}}' {address}/v1/kv") == "401"
+    assert "items" in laptop.run(f"curl -fsS -H 'Authorization: Bearer {token}' {address}/v1/kv")
     BOARDS[0].run("systemctl", "is-active", "raftpi-backup.timer")
 
     household.pull_a_cable_in_the_show()

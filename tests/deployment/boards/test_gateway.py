@@ -44,7 +44,7 @@ def submit(
 
 def test_without_a_token_there_is_no_information(cluster: BoardCluster, leader: int) -> None:
     for number in cluster.bench.numbers():
-        answers = {request(cluster, number, path) for path in ("/", "/client/status", "/nothing")}
+        answers = {request(cluster, number, path) for path in ("/client/status", "/nothing")}
         [(status, body)] = answers
         assert status == 401
         assert "raftpi" not in body

@@ -13,6 +13,7 @@ from tests import ROOT
 from tests.integration.browser.chromium import headless_chromium
 from tests.integration.browser.dashboard import Dashboard
 from tests.integration.browser.gateways import start_gateways
+from tests.integration.browser.token_gateway import Site, token_gateway
 from tests.integration.browser.visit import TIMEOUT_MS, Visit
 
 DESKTOP = {"width": 1280, "height": 800}
@@ -49,6 +50,13 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
         yield cluster
     finally:
         cluster.clean()
+
+
+@pytest.fixture
+def site(cluster: LocalCluster, tmp_path: Path) -> Iterator[Site]:
+    """Yield one more gateway of the cluster, which needs tokens."""
+    with token_gateway(cluster, tmp_path) as site:
+        yield site
 
 
 @pytest.fixture

@@ -41,7 +41,7 @@ OTHERS = [
 ]
 SECRET = "only-for-the-class"
 SCHOOL_PAGE = """<!doctype html><title>School</title>
-<a id="dashboard" href="{url}">Dashboard</a> <a id="backup" href="{url}v1/backup">Backup</a>
+<a id="dashboard" href="{url}">Dashboard</a>
 <form method="post" enctype="text/plain" action="{url}client/submit">
 <input name='{{"command": "SET pin 0' value='"}}'><button>Send</button></form>"""
 # Returns all that this page can learn of the gateway's answers.
@@ -121,8 +121,7 @@ def window(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Window]:
 
 def log_in(window: Window, url: str, token: str) -> None:
     window.visit(url)
-    has_reloaded = "!document.querySelector('[http-equiv=refresh]')"
-    wait_for(window, f"document.readyState === 'complete' && {has_reloaded}")
+    wait_for_text(window, "h1", "Log in")
     assert window.evaluate("location.pathname") == "/"
     assert not window.evaluate("isSecureContext")
     window.type("#token", token)
@@ -178,14 +177,9 @@ def test_a_class_uses_the_dashboard_and_a_lesson(
         stack.callback(school.close)
         client = stack.enter_context(Client(cluster.endpoints()))
         stack.callback(client.delete, "pin")
-        # A page on another port of the board even has the browser send the cookie.
         for host in (SCHOOL, "pi1.local"):
             try_to_read_and_change(window, f"http://{host}:{school.address[1]}/", pi1)
             assert client.get("pin").value == SECRET.encode()
-        open_page(window, f"http://{SCHOOL}:{school.address[1]}/")
-        window.click("#backup")
-        wait_for_text(window, "h1", "Log in")
-        assert window.evaluate("document.querySelector('[http-equiv=refresh]')") is None
         open_page(window, f"http://{SCHOOL}:{school.address[1]}/")
         window.click("#dashboard")
         leader = wait_for_text(window, "h1", r"pi\d(?= leads)")

@@ -1,108 +1,111 @@
-"""Access control in a real browser: the login page, and requests from pages of other sites."""
+"""The login in a real browser: who gets the token, and how long the browser keeps it."""
 
-from collections.abc import Iterator
-from pathlib import Path
+import json
 
 import pytest
-from playwright.sync_api import Browser, expect
-from starlette.types import Receive, Scope, Send
+from playwright.sync_api import expect
+from starlette.responses import HTMLResponse
 
-from raftpi.web.access_control import AccessControl
-from raftpi.web.tokens import add_token
+from raftpi.web.tokens import add_token, remove_token
 from tests.integration.browser.accessibility import accessibility_problems
+from tests.integration.browser.dashboard import Dashboard
+from tests.integration.browser.token_gateway import log_in
 from tests.integration.browser.visit import Visit
-from tests.unit.web.protected import gateway_config, silent_journal
+from tests.project.docs.blocks import blocks
 from tests.unit.web.server_thread import ServerThread
 
 pytestmark = pytest.mark.slow
 
 
-class ProtectedPage:
-    """A page behind the access control, which records the requests that reach it."""
-
-    def __init__(self) -> None:
-        self.requests: list[str] = []
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Record the request and send the page."""
-        # The browser asks for the icon by itself, at any time after a page of this site.
-        if scope["path"] != "/favicon.ico":
-            self.requests.append(f"{scope['method']} {scope['path']}")
-        headers = [(b"content-type", b"text/html")]
-        await send({"type": "http.response.start", "status": 200, "headers": headers})
-        await send({"type": "http.response.body", "body": b"<!doctype html><h1>Inside</h1>"})
-
-
-class ProtectedSite:
-    """A page with access control, its address and a valid token."""
-
-    def __init__(self, tokens: Path) -> None:
-        self.page = ProtectedPage()
-        self.token = add_token(tokens, "anna", "admin")
-        self.server = ServerThread(
-            AccessControl(self.page, gateway_config(tokens=tokens), silent_journal())
-        )
-        self.url = "http://{}:{}/".format(*self.server.address)
-
-
 @pytest.fixture
-def site(tmp_path: Path) -> Iterator[ProtectedSite]:
-    site = ProtectedSite(tmp_path / "tokens.toml")
-    yield site
-    site.server.close()
-
-
-@pytest.fixture
-def visit(chromium: Browser, site: ProtectedSite) -> Iterator[Visit]:
+def visit(chromium, site):
     visit = Visit(chromium, site.url)
     yield visit
     visit.close()
+    visit.ignore("401")
+    assert visit.errors == []
 
 
-def log_in(visit: Visit, token: str) -> None:
-    visit.page.get_by_label("Token").fill(token)
-    visit.page.get_by_role("button", name="Log in").click()
+def expect_login(page):
+    expect(page.get_by_role("heading", level=1)).to_have_text("Log in")
 
 
-def test_a_token_gives_access_and_the_browser_keeps_it(site: ProtectedSite, visit: Visit) -> None:
-    assert accessibility_problems(visit.page) == []
-    assert visit.page.get_by_label("Token").bounding_box()["width"] > 250  # type: ignore[index]  # it is visible
-    log_in(visit, "a guess")
-    expect(visit.page.get_by_role("alert")).to_have_text("This token is not valid.")
-    assert site.page.requests == []
+def test_a_user_stays_logged_in_until_she_logs_out(site, visit):
+    page = visit.page
+    expect_login(page)
+    assert accessibility_problems(page) == []
+    for wrong in ("guess", "“quoted”"):
+        log_in(visit, wrong)
+        expect(page.get_by_role("alert")).to_have_text("This token is not valid.")
+    log_in(visit, f" {site.token} ")
+    expect(page.get_by_role("button", name="Log out")).to_be_visible()
+    other = page.context.new_page()
+    other.goto(site.url)
+    expect(other.get_by_text("The cluster is healthy")).to_be_visible()
+    other.get_by_role("button", name="Log out").click()
+    expect_login(other)
+    expect_login(page)
+    assert site.token not in json.dumps(page.context.storage_state())
+
+
+def test_a_removed_token_leaves_the_page_and_the_browser(site, visit):
     log_in(visit, site.token)
-    expect(visit.page.get_by_role("heading")).to_have_text("Inside")
-    visit.page.reload()
-    expect(visit.page.get_by_role("heading")).to_have_text("Inside")
-    assert not [one for one in visit.errors if "Content Security Policy" in one]
+    expect(visit.page.get_by_text("The cluster is healthy")).to_be_visible()
+    remove_token(site.tokens, "attic")
+    expect_login(visit.page)
+    expect(visit.page.get_by_role("alert")).to_have_text("Your token is no longer valid.")
+    assert site.token not in json.dumps(visit.page.context.storage_state())
 
 
-def test_a_link_from_another_site_works_but_its_requests_are_rejected(
-    site: ProtectedSite, visit: Visit
-) -> None:
+def test_a_server_on_another_port_receives_no_credential(site, visit):
+    received = []
+
+    async def service(scope, receive, send):
+        received.append(dict(scope["headers"]))
+        await HTMLResponse("<!doctype html><title>Service</title>")(scope, receive, send)
+
+    page = visit.page
+    old_cookie = {"name": "raftpi_token", "value": site.token, "url": site.url, "httpOnly": True}
+    page.context.add_cookies([old_cookie])
     log_in(visit, site.token)
-    expect(visit.page.get_by_role("heading")).to_have_text("Inside")
-    site.page.requests.clear()
-    # For the browser, localhost is another site than 127.0.0.1, although it is the same server.
-    other_site = site.url.replace("127.0.0.1", "localhost")
-    visit.page.route(
-        f"{other_site}evil",
-        lambda route: route.fulfill(
-            content_type="text/html",
-            body=f'<a href="{site.url}">in</a><form method="post" action="{site.url}v1/kv/a">'
-            f'<button>win</button></form><img src="{site.url}picture">',
-        ),
-    )
-    visit.page.goto(f"{other_site}evil")
-    visit.page.evaluate(
-        "url => fetch(url, {method: 'POST', mode: 'no-cors', credentials: 'include', body: 'x'})"
-        ".catch(() => 0)",
-        f"{site.url}v1/kv/b",
-    )
-    visit.page.get_by_role("button").click()
-    visit.page.wait_for_load_state()
-    assert site.page.requests == []
-    visit.page.goto(f"{other_site}evil")
-    visit.page.get_by_role("link").click()
-    expect(visit.page.get_by_role("heading")).to_have_text("Inside")
-    assert set(site.page.requests) <= {"GET /"}
+    expect(page.get_by_text("The cluster is healthy")).to_be_visible()
+    server = ServerThread(service)
+    try:
+        page.goto("http://{}:{}/".format(*server.address))
+        page.evaluate("fetch('/', { credentials: 'include' }).then(() => 0)")
+        assert page.evaluate("[localStorage.length, document.cookie]") == [0, ""]
+    finally:
+        server.close()
+    assert len(received) >= 2
+    assert not [one for one in received if one.keys() & {b"cookie", b"authorization"}]
+    assert site.token not in str(received)
+
+
+def test_an_admin_downloads_a_backup_and_the_report_of_a_drill(site, visit):
+    site.client.put("safe/pin", "1234")
+    page, dashboard = visit.page, Dashboard(visit)
+    log_in(visit, add_token(site.tokens, "anna", "admin"))
+    with page.expect_download() as backup:
+        page.get_by_role("button", name="Download a backup").click()
+    assert '"safe/pin"' in backup.value.path().read_text()
+    dashboard.choose("lossy-network", seconds=1)
+    dashboard.start_drill()
+    dashboard.expect_passed()
+    page.get_by_text("Show the diagram").click()
+    expect(dashboard.drill.get_by_role("img")).not_to_have_js_property("naturalWidth", 0)
+    with page.expect_download() as report:
+        page.get_by_role("link", name="Save the report").click()
+    assert json.loads(report.value.path().read_text())["state"]["verdict"]["passed"]
+
+
+def test_the_example_of_the_manual_follows_the_keys(site, visit):
+    (example,) = blocks("docs/HTTP.md", "js", "/v1/watch")
+    example = example.replace("const keys =", "window.keys =")
+    site.client.put("room/bath", "21")
+    token = add_token(site.tokens, "room", "limited", read=["room/"])
+    visit.page.evaluate(f"(token) => {{ (async () => {{ {example} }})(); }}", token)
+    visit.page.wait_for_function("() => keys.get('room/bath') === '21'")
+    site.client.put("room/hall", "two\n\nlines")
+    site.client.delete("room/bath")
+    visit.page.wait_for_function("() => !keys.has('room/bath')")
+    assert visit.page.evaluate("[...keys]") == [["room/hall", "two\n\nlines"]]

@@ -1,29 +1,17 @@
 """A token with rights in a real browser: its dashboard, and a page of a named origin."""
 
-import re
-import socket
-import subprocess
-import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, expect
-from starlette.responses import HTMLResponse
 
-from raftpi.client import Client
-from raftpi.config.file import load_config
-from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.web.tokens import add_token, remove_token
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.conftest import DESKTOP
 from tests.integration.browser.dashboard import Dashboard
-from tests.integration.browser.test_login import log_in
+from tests.integration.browser.token_gateway import Site, log_in
 from tests.integration.browser.visit import Visit
-from tests.support.ports import free_port
-from tests.support.waiting import wait_until
-from tests.unit.web.server_thread import ServerThread
 
 pytestmark = pytest.mark.slow
 
@@ -39,46 +27,6 @@ WATCH = """async ([url, options]) => {
     watch.isOver = true;
   })();
 }"""
-
-
-@dataclass
-class Site:
-    """One more gateway of the cluster, with tokens, and the page that it names as an origin."""
-
-    url: str
-    page_url: str
-    tokens: Path
-    token: str
-    client: Client
-
-
-@pytest.fixture
-def site(cluster: LocalCluster, tmp_path: Path) -> Iterator[Site]:
-    page = ServerThread(HTMLResponse("<!doctype html><title>Attic</title>"))
-    page_url = "http://{}:{}/".format(*page.address)
-    tokens, config = tmp_path / "tokens.toml", tmp_path / "raftpi.toml"
-    token = add_token(tokens, "attic", "limited", read=["set-points/"], write=["attic/"])
-    port = free_port()
-    web = f'[web]\nlisten = "127.0.0.1:{port}"\ntokens = "{tokens}"\norigins = ["{page_url}"]\n'
-    text = re.sub(r"\[web\]\n(\w.*\n)*", "", Path(cluster.node(1).config).read_text())
-    config.write_text(f"{text}\n{web}")
-
-    def is_listening() -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", port)) == 0
-
-    with (
-        Client([member.client for member in load_config(config).members]) as client,
-        subprocess.Popen([sys.executable, "-m", "raftpi", "web", "--config", config]) as gateway,
-    ):
-        try:
-            wait_until(is_listening, "the gateway listens")
-            yield Site(f"http://127.0.0.1:{port}/", page_url, tokens, token, client)
-        finally:
-            gateway.terminate()
-            page.close()
-            for key in ("attic/heat", "set-points/heat", "safe/pin"):
-                client.delete(key)
 
 
 @pytest.fixture
@@ -139,7 +87,7 @@ def test_a_named_origin_works_with_a_token_and_only_so(site: Site, visit: Visit)
     status, _, text = page.evaluate(CALL, [f"{site.url}v1/kv/safe/pin", {"headers": headers}])
     assert (status, "no right to read" in text) == (403, True)
 
-    # The browser has the cookie of the login, and sends it to every port of that host.
+    # The login to the dashboard gives this page nothing.
     assert page.evaluate(CALL, [key, {}])[0] == 401
     assert page.evaluate(CALL, [key, {"credentials": "include"}]) is None
     post = {"method": "POST", "body": '{"command": "DEL attic/heat"}', "credentials": "include"}

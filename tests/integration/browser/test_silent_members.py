@@ -23,14 +23,11 @@ WIDE, NARROW = {"width": 1280, "height": 800}, {"width": 390, "height": 844}
 # Replaces the connection to a gateway: these events come again and again.
 FAKE_EVENTS = """
 const events = %s;
-window.EventSource = class {
-  handlers = {};
-  timer = setInterval(() => {
-    for (const type in events) this.handlers[type]({ data: JSON.stringify(events[type]) });
-  }, 200);
-  addEventListener(type, handler) { this.handlers[type] = handler; }
-  close() { clearInterval(this.timer); }
-};"""
+const text = Object.entries(events)
+  .map(([type, data]) => `event: ${type}\\ndata: ${JSON.stringify(data)}\\n\\n`).join('');
+window.fetch = async (url) => (url.endsWith('/v1/events') ? new Response(new ReadableStream({
+  start: (stream) => { setInterval(() => stream.enqueue(new TextEncoder().encode(text)), 200); },
+})) : Promise.reject());"""
 
 
 @pytest.fixture(scope="module")

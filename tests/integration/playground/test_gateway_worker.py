@@ -32,11 +32,7 @@ def test_a_drill_runs_and_its_report_can_be_shown(visit: Callable[..., Visitor])
     assert state["acknowledged_count"] > 0
     assert (state["verdict"]["lost_count"], state["verdict"]["linearizable"]) == (0, "yes"), state
     image = visitor.run(
-        """
-        const { resourceUrl } = await import(new URL('static/connection.js', document.baseURI));
-        while (!resourceUrl(argument)) await sleep(10);
-        return (await fetch(resourceUrl(argument))).text();
-        """,
+        "return (await connection.send(argument, { method: 'GET' })).text();",
         f"/v1/drills/{state['id']}.svg",
     )
     assert image.startswith("<svg")

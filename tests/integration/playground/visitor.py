@@ -14,7 +14,12 @@ STAGE = {"width": 1400, "height": 900}
 # error.
 FUNCTIONS = """
 const { kill, nodeIds } = await import(new URL('cluster.js', document.baseURI));
-const { send } = await import(new URL('static/connection.js', document.baseURI));
+const connection = await import(new URL('static/connection.js', document.baseURI));
+const send = async (method, path, body, timeoutMs) => {
+  const options = { method, body: body && JSON.stringify(body) };
+  const reply = await connection.send(path, { ...options, signal: AbortSignal.timeout(timeoutMs) });
+  return { status: reply.status, json: await reply.json() };
+};
 const sleep = (ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
 const submit = async (body) => {
   const { status, json } = await send('POST', '/client/submit', body, 15000);

@@ -56,7 +56,7 @@ def test_a_gateway_that_others_can_reach_needs_tokens(application: RecordingAppl
         )
 
 
-@pytest.mark.parametrize("path", ["/", "/v1/kv/a", "/metrics", "/openapi.json", "/nothing"])
+@pytest.mark.parametrize("path", ["/static", "/v1/kv/a", "/metrics", "/openapi.json", "/nothing"])
 @pytest.mark.parametrize("method", ["GET", "HEAD", "POST", "OPTIONS", "TRACE"])
 def test_without_a_token_the_response_does_not_depend_on_the_path(
     protected: ProtectedApplication, method: str, path: str
@@ -68,7 +68,7 @@ def test_without_a_token_the_response_does_not_depend_on_the_path(
         "title": "Unauthorized",
         "status": 401,
     }
-    assert reply == protected.ask(method, "/login/other")
+    assert reply == protected.ask(method, "/other")
     assert protected.application.requests == []
 
 
@@ -82,11 +82,7 @@ def test_the_health_check_needs_no_token(protected: ProtectedApplication) -> Non
 def test_a_token_gives_its_role(protected: ProtectedApplication) -> None:
     assert protected.ask("GET", "/a", token=protected.read).body == b"hello"
     assert protected.ask("PUT", "/a", token=protected.admin).status == 200
-    assert (
-        protected.ask("GET", "/a", headers={"cookie": f"x=1; raftpi_token={protected.read}"}).status
-        == 200
-    )
-    assert [role for _, _, role, _ in protected.application.requests] == ["read", "admin", "read"]
+    assert [role for _, _, role, _ in protected.application.requests] == ["read", "admin"]
 
 
 def test_a_read_token_changes_nothing(protected: ProtectedApplication) -> None:
@@ -102,7 +98,7 @@ def test_an_invalid_token_is_rejected_after_a_delay(
     protected: ProtectedApplication, header: str
 ) -> None:
     assert (
-        protected.ask("GET", "/", headers={"authorization": header.format(protected.admin)}).status
+        protected.ask("GET", "/a", headers={"authorization": header.format(protected.admin)}).status
         == 401
     )
     assert protected.slept_s == ([1.0] if header == "Bearer {}x" else [])
@@ -124,70 +120,26 @@ def test_a_websocket_is_closed(protected: ProtectedApplication) -> None:
     assert [message["type"] for message in sent] == ["websocket.close"]
 
 
-# --- The login page ---
+# --- The login ---
 
 
-def test_the_login_page_reveals_nothing(protected: ProtectedApplication) -> None:
-    reply = protected.ask("GET", "/v1/secret", headers={"accept": "text/html,*/*"})
-    assert reply.status == 401
-    assert b"<form" in reply.body
-    assert b"pi1" not in reply.body
-    assert b"secret" not in reply.body
-    assert "'unsafe" not in reply.headers["content-security-policy"]
+@pytest.mark.parametrize("path", ["/", "/static/login.js"])
+def test_the_files_of_the_dashboard_can_be_read_without_a_token(protected, path) -> None:
+    assert protected.ask("GET", path).status == 200
+    assert protected.ask("PUT", path).status == 401
+    assert [method for method, *_ in protected.application.requests] == ["GET"]
+
+
+def test_the_cookie_of_an_earlier_release_opens_nothing_and_is_removed(protected) -> None:
+    cookie = {"cookie": f"x=1; raftpi_token={protected.admin}"}
+    for path, status in (("/v1/kv/a", 401), ("/", 200)):
+        reply = protected.ask("GET", path, headers=cookie)
+        assert reply.status == status
+        assert reply.headers["set-cookie"] == "raftpi_token=; Path=/; Max-Age=0"
+    assert "set-cookie" not in protected.ask("GET", "/", headers={"cookie": "x=1"}).headers
 
 
 PAGE = {"sec-fetch-mode": "navigate", "sec-fetch-dest": "document"}
-LINK = PAGE | {"sec-fetch-site": "cross-site"}
-
-
-@pytest.mark.parametrize(
-    ("path", "headers", "reloads"),
-    [
-        ("/", {}, True),  # plain http
-        ("/", LINK, True),
-        ("/", PAGE | {"sec-fetch-site": "none"}, False),
-        ("/", {"cookie": "raftpi_token=removed"}, False),
-        ("/login", {}, False),
-        ("/v1/backup", {}, False),
-        ("/v1/backup", LINK, False),
-    ],
-)
-def test_only_a_link_to_the_dashboard_is_loaded_again_with_the_cookie(
-    protected: ProtectedApplication, path: str, headers: dict[str, str], reloads: bool
-) -> None:
-    reply = protected.ask("GET", path, headers={"accept": "text/html"} | headers)
-    assert reply.status == 401
-    assert (b'"refresh" content="0; url=/login"' in reply.body) == reloads
-
-
-def test_the_login_page_sends_a_user_on_to_the_dashboard(protected: ProtectedApplication) -> None:
-    reply = protected.ask("GET", "/login", headers={"cookie": f"raftpi_token={protected.read}"})
-    assert (reply.status, reply.headers["location"]) == (303, "/")
-    assert protected.application.requests == []
-
-
-def test_the_cookie_is_hidden_from_scripts_and_other_sites(protected: ProtectedApplication) -> None:
-    form = f"token=+{protected.admin}%0A".encode()
-    reply = protected.ask("POST", "/login", body=[form], headers={"content-length": str(len(form))})
-    assert (reply.status, reply.headers["location"]) == (303, "/")
-    cookie, *attributes = reply.headers["set-cookie"].split("; ")
-    assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(attributes)
-    assert "Secure" not in attributes
-    assert protected.ask("PUT", "/a", headers={"cookie": cookie}).status == 200
-    secret = protected.ask("POST", "/login", body=[form], scheme="https")
-    assert secret.headers["set-cookie"].endswith("Secure")
-
-
-@pytest.mark.parametrize("form", [b"token=guess", b"a&b&c&d&e&token=guess", b"token=%ff"])
-def test_a_login_with_an_invalid_token_sets_no_cookie(
-    protected: ProtectedApplication, form: bytes
-) -> None:
-    reply = protected.ask("POST", "/login", body=[form])
-    assert reply.status == 401
-    assert b"not valid" in reply.body
-    assert "set-cookie" not in reply.headers
-    assert protected.slept_s == [1.0]
-
 
 # --- Requests from other websites ---
 
@@ -265,7 +217,7 @@ def test_other_sites_may_only_link_to_the_gateway(
     ],
 )
 def test_a_wrong_origin_or_host_is_named_before_the_login(protected, headers, status, told) -> None:
-    reply = protected.ask("POST", "/login", headers=headers)
+    reply = protected.ask("GET", "/client/status", headers=headers)
     assert (reply.status, told in reply.body) == (status, True)
 
 

@@ -1,4 +1,4 @@
-"""Pages of named origins use the gateway with a token in a header, and never with a cookie."""
+"""Pages of named origins use the gateway with a token in a header."""
 
 import asyncio
 import json
@@ -14,9 +14,7 @@ from tests.unit.config.test_file import member
 from tests.unit.web.guarded import Exchange, GuardedGateway
 from tests.unit.web.protected import RecordingApplication, gateway_config, silent_journal
 
-# The same site as the gateway, so a browser has its cookie there.
 PAGE = "http://10.0.0.1:8123"
-COOKIE = "raftpi_token=secret-admin"
 ALLOW = "access-control-allow-origin"
 
 
@@ -49,16 +47,12 @@ def test_a_preflight_needs_no_token(tmp_path: Path) -> None:
         ("", "OPTIONS /v1/kv", 401),
     ],
 )
-def test_the_page_can_read_every_answer_and_its_cookie_counts_for_nothing(
+def test_the_page_can_read_every_answer(
     tmp_path: Path, user: str, request_: str, status: int
 ) -> None:
-    answer = ask(tmp_path, user, request_, origin=PAGE, sec_fetch_site="same-site", cookie=COOKIE)
+    answer = ask(tmp_path, user, request_, origin=PAGE, sec_fetch_site="same-site")
     assert (answer.status, answer.headers[ALLOW]) == (status, PAGE)
     assert "ETag, Raftpi-Revision" in answer.headers["access-control-expose-headers"]
-
-
-def test_the_page_cannot_log_the_browser_in(tmp_path: Path) -> None:
-    assert ask(tmp_path, "", "POST /login", "&token=secret-admin&", origin=PAGE).status == 401
 
 
 @pytest.mark.parametrize(
@@ -71,11 +65,6 @@ def test_other_origins_are_rejected(tmp_path: Path, origin: str, method: str) ->
     )
     assert answer.status == 403
     assert ALLOW not in answer.headers
-
-
-def test_the_dashboard_keeps_its_cookie_if_its_own_origin_is_named(tmp_path: Path) -> None:
-    answer = ask(tmp_path, "", "PUT /v1/kv/a", origin="http://10.0.0.1:8000", cookie=COOKIE)
-    assert answer.status == 200
 
 
 def test_a_gateway_with_origins_needs_tokens() -> None:

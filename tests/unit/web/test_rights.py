@@ -30,8 +30,8 @@ SET_GARDEN = {"op": "set", "key": "garden/a", "value": "2"}
 
 # For each route: its requests as target, body and the users who are let in.
 ROUTES = {
-    "GET /": [("/", None, ANYBODY)],
-    "GET /static/{name:path}": [("/static/main.js", None, ANYBODY)],
+    "GET /": [("/", None, ANYBODY | {""})],
+    "GET /static/{name:path}": [("/static/main.js", None, ANYBODY | {""})],
     "GET /openapi.json": [("/openapi.json", None, ANYBODY)],
     "GET /healthz": [("/healthz", None, ANYBODY | {""})],
     "GET /healthz/cluster": [("/healthz/cluster", None, ANYBODY | {""})],
