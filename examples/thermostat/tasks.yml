@@ -14,6 +14,7 @@
       # raftpi restarts the service when this line changes: {{ thermostat_copy.checksum | default }}
       [Service]
       ExecStart=/usr/bin/python3 /usr/local/lib/thermostat.py
+      Environment=RAFTPI_CONFIG=/etc/raftpi/raftpi.toml
       DynamicUser=yes
       # Add gpio for a relay.
       SupplementaryGroups=raftpi

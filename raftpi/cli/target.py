@@ -7,14 +7,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi.client.find_cluster import (
-    BOARD_CONFIG,
-    DEFAULT_DIRECTORY,
-    ClusterEndpoints,
-    from_config,
-    from_directory,
-    has_config,
-)
+from raftpi.cli.connection import find_node_files
+from raftpi.client.find_cluster import ClusterEndpoints, from_config, from_directory
 from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.kubernetes.names import NAME_VARIABLE
 from raftpi.recovery.target import UNIT, Target
@@ -58,23 +52,26 @@ def find_target(arguments: "Namespace", node_id: int | None) -> ConfiguredTarget
 
     Raises Refused if --start cannot work, so that nothing is changed before that is known.
     """
-    if arguments.dir and arguments.config:
-        raise UsageError("--dir and --config cannot be used together")
     key = arguments.key_file or os.environ.get("RAFTPI_KEY") or ""
-    directory = expand_home(arguments.dir or "")
-    if not directory and not arguments.config and not has_config(BOARD_CONFIG):
-        directory = expand_home(os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY)
-    target = (
-        _on_this_computer(directory, node_id)
-        if directory
-        else _on_board(arguments.config or BOARD_CONFIG, node_id, key)
-    )
+    directory, config = find_place(arguments)
+    target = _on_this_computer(directory, node_id) if directory else _on_board(config, node_id, key)
     if arguments.start and not (target.local_directory or target.is_in_pod or _has_systemd()):
         raise Refused(
             "--start needs systemd, which does not run here. Leave it out, and start the container "
             "or the daemon yourself. Nothing was changed"
         )
     return replace(target, cluster=replace(target.cluster, key=key)) if key else target
+
+
+def find_place(arguments: "Namespace") -> tuple[str, str]:
+    """Return the directory of a practice cluster, or else a raftpi.toml. Raises UsageError."""
+    directory, config = find_node_files(arguments)
+    if not directory and not config:
+        raise UsageError(
+            "this command works on the data directory of a node: run it on the board, or name a "
+            "practice cluster with --dir DIR"
+        )
+    return expand_home(directory), expand_home(config)
 
 
 def _on_this_computer(directory: str, node_id: int | None) -> ConfiguredTarget:

@@ -1,8 +1,9 @@
 """Find the cluster that a program on this machine works with, when it does not say which.
 
-`find_cluster` takes the nodes from the first source that exists: environment variables, the client
-key, the board's raftpi.toml, ./raftpi-cluster, or the key in ~/.config/raftpi. The `raftpi` command
-and `Client` use it. Imports are inside functions where only some callers need them.
+`find_cluster` takes the cluster that a variable or the client key names. Otherwise it looks for the
+boards (the board's raftpi.toml, or the key in ~/.config/raftpi) and for the practice cluster in
+./raftpi-cluster, and refuses to choose between them. The `raftpi` command and `Client` use it.
+Imports are inside functions where only some callers need them.
 """
 
 import os
@@ -38,6 +39,7 @@ DEFAULT_DIRECTORY = "raftpi-cluster"
 CLUSTER_FILE_NAME = "cluster.json"
 # In the home directory. `make boards` writes it.
 DEFAULT_KEY = ".config/raftpi/client.key"
+CLUSTER_VARIABLES = ("RAFTPI_ENDPOINTS", "RAFTPI_DIR", "RAFTPI_CONFIG", "RAFTPI_KEY")
 PYTEST_VARIABLES = ("PYTEST_VERSION", "PYTEST_CURRENT_TEST")
 
 
@@ -81,7 +83,7 @@ def find_cluster(key: str = "") -> ClusterEndpoints:
     """Return the cluster that the environment or the usual files name.
 
     `key` is the file of the client key, by default that in RAFTPI_KEY. Raises UsageError if there
-    is no cluster, and KeyProblem.
+    is no cluster or there are two, and KeyProblem.
     """
     key = key or os.environ.get("RAFTPI_KEY", "")
     found = _find_nodes(key)
@@ -91,31 +93,98 @@ def find_cluster(key: str = "") -> ClusterEndpoints:
 def _find_nodes(key: str) -> ClusterEndpoints:
     if os.environ.get("RAFTPI_ENDPOINTS"):
         return from_endpoints(os.environ["RAFTPI_ENDPOINTS"], "RAFTPI_ENDPOINTS")
-    if os.environ.get("RAFTPI_DIR"):
-        return from_directory(os.environ["RAFTPI_DIR"])
+    directory, config = find_files(has_key=bool(key))
+    if directory:
+        return from_directory(directory)
+    if config:
+        return from_config(config, has_key=bool(key))
     if key:
         return from_key(key)
-    from pathlib import Path
-
-    if has_config(BOARD_CONFIG):
-        return from_config(BOARD_CONFIG)
-    if Path(DEFAULT_DIRECTORY, CLUSTER_FILE_NAME).exists():
-        return from_directory(DEFAULT_DIRECTORY)
-    # Not Path.home(), which finds the directory also in a cleared environment.
-    default_key = Path(os.environ.get("HOME", ""), DEFAULT_KEY)
-    if default_key.is_absolute() and os.access(default_key, os.F_OK):
+    if default_key := _default_key():
         _check_default_is_meant()
-        return replace(from_key(str(default_key)), is_default=True)
+        return replace(from_key(default_key), is_default=True)
     raise UsageError(
         'no cluster found: use --endpoints HOST:PORT,… (in Python: Client("HOST:PORT")), set '
         "RAFTPI_ENDPOINTS, or start a cluster on this computer with: raftpi cluster start"
     )
 
 
+def find_files(*, has_key: bool) -> tuple[str, str]:
+    """Return the directory of a practice cluster and the path of a raftpi.toml; at most one is set.
+
+    Both are "" if there is no such file, or if only the client key (`has_key`) names the cluster.
+    Raises UsageError if there are two clusters.
+    """
+    directory, config = os.environ.get("RAFTPI_DIR", ""), os.environ.get("RAFTPI_CONFIG", "")
+    if directory and config:
+        raise UsageError("RAFTPI_DIR and RAFTPI_CONFIG cannot be used together: unset one of them")
+    if directory or config or has_key:
+        return directory, config
+    has_practice = os.access(f"{DEFAULT_DIRECTORY}/{CLUSTER_FILE_NAME}", os.F_OK)
+    if has_config(BOARD_CONFIG):
+        # Cron starts in the login folder, where a stopped practice cluster may be left for years.
+        if has_practice and _is_running(DEFAULT_DIRECTORY):
+            raise _two_clusters("RAFTPI_CONFIG", "--config", BOARD_CONFIG)
+        return "", BOARD_CONFIG
+    if has_practice and (default_key := _default_key()) and not _is_under_pytest():
+        raise _two_clusters("RAFTPI_KEY", "--key", default_key)
+    return DEFAULT_DIRECTORY if has_practice else "", ""
+
+
+def _is_running(directory: str) -> bool:
+    """Return whether a daemon of this practice cluster runs. Without a usable record, none does."""
+    from pathlib import Path
+
+    from raftpi.system.process import has_arguments
+
+    def has_daemon(document: Any) -> bool:
+        return any(
+            has_arguments(node["pid"], "node", "--config", node["config"])
+            for node in document["nodes"]
+            if node["pid"]
+        )
+
+    try:
+        return read_cluster_file(Path(directory), has_daemon)
+    except NoCluster:
+        return False
+
+
+def _two_clusters(variable: str, option: str, path: str) -> UsageError:
+    """Return the refusal to choose. The arguments say how the boards are named."""
+    return UsageError(
+        f"there are two clusters. For your boards, run `{choosing_line(variable, path)}`, or add "
+        f"`{option} {quoted(path)}`. For the practice cluster in this folder, run "
+        f"`{choosing_line('RAFTPI_DIR', DEFAULT_DIRECTORY)}`, or add `--dir {DEFAULT_DIRECTORY}`"
+    )
+
+
+def choosing_line(variable: str, path: str) -> str:
+    """Return the shell command after which only this variable names a cluster, in any folder."""
+    from pathlib import Path
+
+    others = [name for name in CLUSTER_VARIABLES if name != variable and os.environ.get(name)]
+    unset = f"unset {' '.join(others)}; " if others else ""
+    return f"{unset}export {variable}={quoted(Path(path).absolute())}"
+
+
+def _default_key() -> str:
+    """Return the path of the key in ~/.config/raftpi, or "" if there is none."""
+    from pathlib import Path
+
+    # Not Path.home(), which finds the directory also in a cleared environment.
+    path = Path(os.environ.get("HOME", ""), DEFAULT_KEY)
+    return str(path) if path.is_absolute() and os.access(path, os.F_OK) else ""
+
+
+def _is_under_pytest() -> bool:
+    return "pytest" in sys.modules or any(name in os.environ for name in PYTEST_VARIABLES)
+
+
 def _check_default_is_meant() -> None:
-    if "pytest" in sys.modules or any(name in os.environ for name in PYTEST_VARIABLES):
+    if _is_under_pytest():
         raise default_not_used("under pytest, where the fixture raftpi_cluster provides one")
-    for name in ("RAFTPI_ENDPOINTS", "RAFTPI_DIR", "RAFTPI_KEY"):
+    for name in CLUSTER_VARIABLES:
         if name in os.environ:
             raise default_not_used(f"with an empty {name}")
 

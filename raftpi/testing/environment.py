@@ -18,7 +18,8 @@ def direct_to(nodes: Nodes) -> None:
     This is never undone, because threads and `atexit` handlers of the program outlive the tests.
     """
     os.environ.update(_variables(nodes))
-    os.environ.pop("RAFTPI_KEY", None)
+    for name in ("RAFTPI_CONFIG", "RAFTPI_KEY"):
+        os.environ.pop(name, None)
 
 
 def make_default(nodes: Nodes) -> None:
@@ -29,7 +30,7 @@ def make_default(nodes: Nodes) -> None:
     find_cluster.BOARD_CONFIG = str(nodes.local.directory / "no-board.toml")
     find_cluster.DEFAULT_DIRECTORY = str(nodes.local.directory)
     variables = _variables(nodes)
-    names = {*variables, "RAFTPI_KEY"}
+    names = set(find_cluster.CLUSTER_VARIABLES)
     add_variables(lambda given: variables if names.isdisjoint(given) else {})
 
 

@@ -158,7 +158,7 @@ def _add_place(parser: Parser) -> None:
         "--config",
         default=argparse.SUPPRESS,
         metavar="FILE",
-        help=f"raftpi.toml of this board (default: {BOARD_CONFIG})",
+        help=f"raftpi.toml of this board (default: RAFTPI_CONFIG or {BOARD_CONFIG})",
     )
     parser.add_argument(
         "--dir",

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Protocol
 
-from raftpi.cli.connection import connect, find
+from raftpi.cli.connection import config_path, connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown
 from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
-from raftpi.client.find_cluster import BOARD_CONFIG, has_config
+from raftpi.client.find_cluster import has_config
 from raftpi.command import Item
 from raftpi.coordination import KeyChange
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Timeout, Unavailable, UsageError
@@ -181,7 +181,9 @@ def _target(arguments: "Namespace") -> tuple[str, int | None]:
     if target is None:
         from raftpi.config.file import load_config
 
-        path = arguments.config or BOARD_CONFIG
+        if find(arguments).directory:  # the board's backups must not get one of another cluster
+            raise UsageError("name a file or a directory for the backup of a practice cluster")
+        path = config_path(arguments)
         configured = load_config(path).backup if has_config(path) else None
         if configured is None or configured.directory is None:
             raise UsageError(

@@ -2,13 +2,15 @@
 
 import sys
 import time
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import cluster_directory
 from raftpi.cli.output import columns, print_json, print_line, print_note
 from raftpi.cli.parser import terminal_columns
+from raftpi.client.find_cluster import choosing_line, find_cluster
 from raftpi.demo import has_web
-from raftpi.errors import Unavailable, UsageError
+from raftpi.errors import RaftpiError, Unavailable, UsageError
 from raftpi.local_cluster.cluster import (
     START_TIMEOUT_S,
     STOP_LIMIT_S,
@@ -65,7 +67,20 @@ def start(arguments: "Namespace") -> int:
         _explain_missing_dashboard(cluster)
     if len(before) == len(cluster.nodes):
         print_note(f"all {len(before)} nodes were already running")
+    if not _is_chosen(cluster):
+        line = choosing_line("RAFTPI_DIR", str(cluster.directory))
+        print_note(f"to use this cluster in this terminal, run: {line}")
     return dead[0].exit_code if dead else 0
+
+
+def _is_chosen(cluster: LocalCluster) -> bool:
+    """Return whether a command without options would use this cluster."""
+    try:
+        found = find_cluster()
+    except RaftpiError:
+        return False
+    is_same = bool(found.directory) and Path(found.directory).resolve() == cluster.directory
+    return is_same and not found.key
 
 
 def _start_one(directory: str, arguments: "Namespace", timeout_s: float) -> int:

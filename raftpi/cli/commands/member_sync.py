@@ -6,9 +6,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from raftpi.cli.commands.member import CHANGE_TIMEOUT_S, Deadline, members_of, required_statuses
-from raftpi.cli.connection import TIMEOUT_S, open_client
+from raftpi.cli.connection import TIMEOUT_S, find_node_files, open_client
 from raftpi.cli.output import print_json, print_line, print_note
-from raftpi.client.find_cluster import BOARD_CONFIG, from_config
+from raftpi.client.find_cluster import from_config
 from raftpi.client.tools.member_steps import carry_out
 from raftpi.config.environment import MEMBERS, has_members
 from raftpi.errors import Refused, Timeout, UsageError
@@ -33,12 +33,12 @@ def sync(arguments: "Namespace") -> int:
     Raises Timeout with what is missing. Raises Refused if the list does not fit the cluster, or if
     members are left that only --prune removes.
     """
-    if arguments.endpoints or arguments.dir:
+    _, path = find_node_files(arguments)
+    if arguments.endpoints or not path:
         raise UsageError(
             "member sync compares the members with a raftpi.toml, so it needs that "
             "file: use --config FILE, not --endpoints or --dir"
         )
-    path = arguments.config or BOARD_CONFIG
     key = arguments.key_file or os.environ.get("RAFTPI_KEY", "")
     cluster = from_config(path, has_key=bool(key))
     wanted = {node.id: node.name for node in cluster.nodes}

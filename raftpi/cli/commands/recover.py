@@ -4,17 +4,17 @@ Without `--new-cluster` nothing is changed. The command reads data directories, 
 the most complete data, and what must be done before a new cluster is made from it.
 """
 
-import os
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from raftpi.cli.connection import config_path
 from raftpi.cli.new_cluster import changing, given_bounds, new_id, origin_note, start_and_print
 from raftpi.cli.other_boards import OtherBoards, ask_others, named_lost, same_command
 from raftpi.cli.output import columns, print_json, print_line, print_note, repeatable
-from raftpi.cli.target import ConfiguredTarget, find_target
-from raftpi.client.find_cluster import BOARD_CONFIG, DEFAULT_DIRECTORY, ClusterEndpoints, has_config
+from raftpi.cli.target import ConfiguredTarget, find_place, find_target
+from raftpi.client.find_cluster import ClusterEndpoints, has_config
 from raftpi.coordination import FIRST_LEVEL
 from raftpi.errors import DamagedData, RaftpiError, StorageFailure, UsageError
 from raftpi.fsck.held_state import HeldState, read_held_state, voters_of
@@ -116,8 +116,10 @@ def _places(
             paths.append(str(Path(place)))
     if len(node_ids) > 1:
         raise UsageError("name only one node: the one that begins the new cluster")
-    is_board = arguments.config or (not arguments.dir and has_config(BOARD_CONFIG))
-    if is_board or node_ids:
+    if paths and not node_ids and not arguments.config and not has_config(config_path(arguments)):
+        return None, paths, None  # such as cards in a laptop, whichever clusters it knows
+    directory, config = find_place(arguments)
+    if config or node_ids:
         target = find_target(arguments, node_ids[0] if node_ids else None)
         return target, list(dict.fromkeys([target.data, *paths])), target.cluster
     if paths:
@@ -125,7 +127,6 @@ def _places(
     from raftpi.client.find_cluster import from_directory
     from raftpi.local_cluster.cluster import LocalCluster
 
-    directory = arguments.dir or os.environ.get("RAFTPI_DIR") or DEFAULT_DIRECTORY
     nodes = LocalCluster.open(directory).nodes
     return None, [node.data for node in nodes], from_directory(directory)
 

@@ -101,6 +101,16 @@ def test_all_actions_in_turn(directory: Path, run: Run) -> None:
     assert not directory.exists()
 
 
+def test_start_prints_the_line_that_chooses_it_if_the_terminal_names_another(
+    directory: Path, run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("RAFTPI_KEY", "boards.key")
+    code, _, err = run("start", "--nodes", "1", "--no-web")
+    assert code == 0
+    line = f"unset RAFTPI_KEY; export RAFTPI_DIR={directory}"
+    assert err == f"raftpi: to use this cluster in this terminal, run: {line}\n"
+
+
 def test_starting_a_running_cluster_prints_a_note(directory: Path, run: Run) -> None:
     run("start", "--nodes", "1")
     code, out, err = run("start", "--no-web")

@@ -69,15 +69,23 @@ def python(tmp_path):
     return run
 
 
-def test_a_client_uses_the_default_last(python, tmp_path):
+def test_a_client_uses_the_default_if_nothing_names_a_cluster(python):
     assert python("-c", SHOW_CLIENT) == "True\n"
     assert python("-c", SHOW_CLIENT, RAFTPI_ENDPOINTS="127.0.0.1:1") == "False\n"
-    assert "with an empty RAFTPI_DIR" in python("-c", SHOW_CLIENT, RAFTPI_DIR="")
+    for name in ("RAFTPI_DIR", "RAFTPI_CONFIG"):
+        assert f"with an empty {name}" in python("-c", SHOW_CLIENT, **{name: ""})
+
+
+def test_a_client_does_not_choose_between_the_default_and_a_practice_cluster(python, tmp_path):
     (tmp_path / "raftpi-cluster").mkdir()
     (tmp_path / "raftpi-cluster/cluster.json").write_text(
         '{"nodes": [{"id": 1, "name": "pi1", "client": "127.0.0.1:1"}]}'
     )
-    assert python("-c", SHOW_CLIENT) == "False\n"
+    assert "there are two clusters" in python("-c", SHOW_CLIENT)
+    assert python("-c", SHOW_CLIENT, RAFTPI_DIR="raftpi-cluster") == "False\n"
+    assert python("-c", SHOW_CLIENT, RAFTPI_KEY="~/.config/raftpi/client.key") == "True\n"
+    # A test never means the boards.
+    assert python("-c", SHOW_CLIENT, PYTEST_VERSION="9") == "False\n"
 
 
 def test_the_command_names_the_default_only_in_a_terminal(python):
@@ -98,7 +106,7 @@ def test_the_command_names_the_default_only_in_a_terminal(python):
         (("put", "k", "v", "--dir", ""), "with an empty --endpoints"),
         (("chaos", "kill-leader"), "for injecting faults"),
         (("cluster", "kill", "1"), "there is no cluster in"),
-        (("rejoin", "1"), "there is no cluster in"),
+        (("rejoin", "1"), "run it on the board, or name a practice cluster"),
     ],
 )
 def test_commands_that_may_mean_a_local_cluster_do_not_use_it(python, words, text):

@@ -8,7 +8,7 @@
   when: raftpi_joining_board.has_data
 
 - name: Wait until the board has received all data and has a vote (FAILED - RETRYING means not yet)
-  ansible.builtin.command: /usr/local/bin/raftpi rejoin --force --start --timeout 60
+  ansible.builtin.command: /usr/local/bin/raftpi rejoin --config /etc/raftpi/raftpi.toml --force --start --timeout 60
   register: raftpi_rejoin_result
   changed_when: true
   # 3 and 4: it needs more time, or there is no leader at the moment.

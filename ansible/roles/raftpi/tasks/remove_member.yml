@@ -76,13 +76,13 @@
   block:
     # If no board is fit to lead yet, the others elect one after the removal.
     - name: Transfer the leadership to another board
-      ansible.builtin.command: /usr/local/bin/raftpi transfer
+      ansible.builtin.command: /usr/local/bin/raftpi transfer --config /etc/raftpi/raftpi.toml
       changed_when: true
       failed_when: false
       when: raftpi_cluster.leader == raftpi_selected_board.name
 
     - name: Remove the member
-      ansible.builtin.command: /usr/local/bin/raftpi member remove {{ raftpi_selected_board.name }}
+      ansible.builtin.command: /usr/local/bin/raftpi member remove --config /etc/raftpi/raftpi.toml {{ raftpi_selected_board.name }}
       changed_when: true
 
 - name: Stop the services of the board

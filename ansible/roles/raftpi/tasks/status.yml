@@ -3,7 +3,7 @@
   ansible.builtin.import_tasks: find_usable_address.yml
 
 - name: Get the status from every board
-  ansible.builtin.command: /usr/local/bin/raftpi status --timeout {{ raftpi_status_timeout_s }}
+  ansible.builtin.command: /usr/local/bin/raftpi status --config /etc/raftpi/raftpi.toml --timeout {{ raftpi_status_timeout_s }}
   register: raftpi_status_table
   changed_when: false
   failed_when: false
