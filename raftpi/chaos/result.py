@@ -63,7 +63,7 @@ class DrillState:
 
     `phase` is before, fault, after, judging, and finally done, or ended if the drill was ended
     early. `elapsed_ms` counts from the beginning of the fault, which lasts `duration_ms`. `said`
-    are the events so far, in order.
+    are the events so far, in order. `can_end` is false while the fault cannot be ended early.
     """
 
     id: int
@@ -78,6 +78,7 @@ class DrillState:
     failed_count: int
     unknown_count: int
     verdict: DrillResult | None = None
+    can_end: bool = True
 
 
 def longest_gap_us(moments_us: Sequence[int], from_us: int, until_us: int) -> tuple[int, int]:

@@ -115,6 +115,11 @@ class DrillRun:
     def is_over(self) -> bool:
         return self.phase in ("done", "ended")
 
+    @property
+    def can_end(self) -> bool:
+        """Whether `end` would end the faults. No request reaches a node that stays killed."""
+        return not (self.phase == "fault" and any(order.down_ms for order in self._orders))
+
     def phase_start_us(self, phase: str) -> int | None:
         """Return when this phase began, or None if it has not."""
         return next((at_us for at_us, name in self.phases if name == phase), None)
@@ -136,6 +141,7 @@ class DrillRun:
             failed_count=failed_count,
             unknown_count=unknown_count,
             verdict=self.verdict,
+            can_end=self.can_end,
         )
 
     def now_us(self) -> int:
@@ -456,10 +462,16 @@ class Drills:
             self._is_beginning = False
 
     def end(self) -> None:
-        """End the faults of the current drill at once, and evaluate what was observed so far."""
+        """End the faults of the current drill at once, and evaluate what was observed so far.
+
+        Raises Refused while the drill keeps nodes down.
+        """
         run = self._current()
-        if run is not None:
-            run.end()
+        if run is None:
+            return
+        if not run.can_end:
+            raise Refused("this drill cannot end early: killed nodes stay down for its duration")
+        run.end()
 
     def current(self) -> DrillState | None:
         """Return the current drill, otherwise the last one, or None before the first."""

@@ -1,14 +1,16 @@
 """Counts the runs of the daemon that ended without a clean stop.
 
 The counts must outlast a power cut, after which a Pi does not know the time. So each start counts
-itself in a file, as a boot loader does, and a clean stop or a quiet time takes that back.
+itself in a file, as a boot loader does, and a clean stop, a drill or a quiet time takes that
+back.
 
 Runs of less than an hour and longer runs are counted apart. So a few pulled plugs are forgotten
 after an hour, and a crash every few hours is still noticed.
 """
 
+import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -56,6 +58,7 @@ class CrashCount:
         self.long_run_count = 0
         self._stored = b""
         self._written_s = 0.0
+        self._writing = threading.Lock()
         with suppress(OSError, ValueError):
             self._written_s = self._path.stat().st_mtime
             self._stored = self._path.read_bytes()
@@ -72,11 +75,19 @@ class CrashCount:
         if run_us >= QUIET_US:
             self.count = 0
             next_long_run_count = _bounded(self.long_run_count + 1)
-        data = _encoded(_bounded(self.count + 1), next_long_run_count)
-        if data != self._stored:
-            with suppress(OSError):
-                replace_file(self._path, data)
-                self._stored = data
+        with self._writing:
+            self._store(_bounded(self.count + 1), next_long_run_count)
+
+    def run_uncounted(self, crash: Callable[[int], None], down_ms: int) -> None:
+        """Call `crash`, which ends the process for a drill, and leave the counts as they are.
+
+        If it raises instead, the next `update` counts this run again.
+        """
+        with self._writing:
+            self.clear()  # also possible on a full disk
+            if self.count or self.long_run_count:
+                self._store(self.count, self.long_run_count)
+            crash(down_ms)
 
     def problems(self, name: str) -> Iterator[ProblemStatus]:
         """Yield a problem if too many longer runs have crashed. `name` is that of this board."""
@@ -92,6 +103,14 @@ class CrashCount:
         """Note a clean stop."""
         with suppress(OSError):
             self._path.unlink()
+            self._stored = b""
+
+    def _store(self, count: int, long_run_count: int) -> None:
+        data = _encoded(count, long_run_count)
+        if data != self._stored:
+            with suppress(OSError):
+                replace_file(self._path, data)
+                self._stored = data
 
     def _pause_us(self, run_us: int) -> int:
         """Return the time from the last write of an earlier run to this start.

@@ -368,6 +368,10 @@ class LocalCluster:
     def kill(self, node_id: int) -> bool:
         """Send SIGKILL and wait until the process has ended; return False if it was not running."""
         killed = self._send(node_id, signal.SIGKILL, KILL_WAIT_S)
+        if killed:  # on request, so the health check must not count it as a crash
+            from raftpi.storage.directory import START_COUNT
+
+            (self.home(node_id) / files.DATA_NAME / START_COUNT).unlink(missing_ok=True)
         self._started_pids.pop(node_id, None)
         return killed
 

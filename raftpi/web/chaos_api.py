@@ -59,7 +59,10 @@ async def current(request: Request) -> Response:
 async def end(request: Request) -> Response:
     """End the running drill, and remove its faults."""
     require_admin(request)
-    gateway_of(request).drills.end()
+    try:
+        gateway_of(request).drills.end()
+    except Refused as error:
+        raise Problem(409, str(error), "failed") from error
     return JsonResponse(_current_state(request))
 
 
@@ -103,6 +106,7 @@ _STATE = object_schema(
     failed_count=COUNT,
     unknown_count=COUNT,
     verdict=nullable({"type": "object"}),
+    can_end=BOOLEAN,
 )
 _NODES = list_of({"type": "integer", "minimum": 1})
 _PLAN = object_schema(
@@ -152,7 +156,7 @@ ENDPOINTS = (
         outlives_client=True,
         summary="End the running drill at once",
         response=_STATE,
-        errors=(400, 404),
+        errors=(400, 404, 409),
     ),
     ApiOperation(
         path="/v1/drills/{drill}.svg",

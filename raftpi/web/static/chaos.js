@@ -66,8 +66,8 @@ const drillView = (drill, rogue, end, chooseAnother) => html`
       <ul>${drill.said.map((line) => html`<li>${line}</li>`)}</ul>
       ${drill.drill === 'rogue' && rogue ? rogueView(rogue) : ''}
       <p><b>${formatCount(drill.acknowledged_count)}</b> writes confirmed, ${drill.failed_count} failed, ${drill.unknown_count} unknown</p>
-      <button @click=${end} ?disabled=${state.isDisconnected} aria-describedby="help-end">End it now</button>
-      ${help('end', 'Removes the fault at once. The result covers the time until then.')}`}
+      ${drill.can_end ? html`<button @click=${end} ?disabled=${state.isDisconnected} aria-describedby="help-end">End it now</button>
+      ${help('end', 'Removes the fault at once. The result covers the time until then.')}` : html`<p>Killed nodes stay down until the time is over.</p>`}`}
   </div>`;
 
 customElements.define('raft-drills', class extends PageElement {

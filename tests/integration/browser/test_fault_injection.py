@@ -29,6 +29,8 @@ def test_the_leader_is_killed_and_another_node_leads(open_dashboard: OpenDashboa
     dashboard.choose("kill-leader", seconds=4)
     dashboard.page.get_by_role("checkbox", name="Restart killed nodes").uncheck()
     dashboard.start_drill()
+    expect(dashboard.drill).to_contain_text("Killed nodes stay down until the time is over.")
+    expect(dashboard.page.get_by_role("button", name="End it now")).to_have_count(0)
     expect(dashboard.node(leader)).to_contain_text("offline")
     successor = dashboard.expect_leader(but_not=leader)
     expect(dashboard.headline).to_have_text(f"pi{successor} leads")

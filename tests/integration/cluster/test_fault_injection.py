@@ -92,6 +92,22 @@ def test_a_crash_without_a_duration_ends_by_itself(cluster: LocalCluster) -> Non
     wait_until_whole(cluster)
 
 
+def test_only_crashes_that_nobody_has_requested_count(cluster: LocalCluster) -> None:
+    def crash_counts() -> list[int]:
+        wait_until_whole(cluster)
+        return [status(cluster, node_id).crash_count for node_id in (1, 2, 3)]
+
+    os.kill(status(cluster, 1).pid, signal.SIGKILL)
+    wait_until(lambda: not cluster.is_running(1), "it has ended")
+    cluster.kill(2)
+    cluster.start()
+    assert crash_counts() == [1, 0, 0]
+    with Client(cluster.endpoints()) as client:
+        for node_id in (1, 2, 3):
+            client.crash(node_id, down_ms=1)
+    assert crash_counts() == [1, 0, 0]
+
+
 def test_a_leader_with_a_full_disk_transfers_its_leadership_until_the_drill_ends(
     cluster: LocalCluster,
 ) -> None:

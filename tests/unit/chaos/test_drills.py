@@ -5,7 +5,7 @@ from dataclasses import asdict
 
 import pytest
 
-from raftpi.chaos import DrillPlan, Drills
+from raftpi.chaos import CATALOGUE, DrillPlan, Drills
 from raftpi.client import Entry
 from raftpi.errors import Refused, UsageError
 from tests.support.fake_drills import FakeClient, FakeStatusSource, healthy_statuses
@@ -125,3 +125,28 @@ async def test_the_report_has_the_state_and_the_timeline(stage: Stage) -> None:
     assert 0 < sum(line["acknowledged"]) <= state.acknowledged_count
     assert len(line["acknowledged"]) == line["length_ms"] // line["step_ms"] + 1
     assert line["reigns"][0]["name"] == "pi1"
+
+
+@pytest.mark.parametrize("drill", ["kill-leader", "kill", "restart-all"])
+@instantly
+async def test_a_drill_that_keeps_nodes_down_refuses_to_end_early(stage: Stage, drill: str) -> None:
+    await stage.drills.begin(DrillPlan(drill=drill, duration_s=30, watchdog=False))
+    await asyncio.sleep(2)
+    with pytest.raises(Refused, match="cannot end early"):
+        stage.drills.end()
+    await asyncio.sleep(1)
+    assert [(one.phase, one.can_end) for one in stage.drills.states()] == [("fault", False)]
+    await asyncio.sleep(28.5)
+    assert [(one.phase, one.can_end) for one in stage.drills.states()] == [("after", True)]
+    await stage.drills.close()
+
+
+@pytest.mark.parametrize("drill", [kind.name for kind in CATALOGUE])
+@instantly
+async def test_every_other_drill_ends_early(stage: Stage, drill: str) -> None:
+    await stage.drills.begin(DrillPlan(drill=drill, duration_s=30))
+    await asyncio.sleep(2)
+    assert [(one.phase, one.can_end) for one in stage.drills.states()] == [("fault", True)]
+    stage.drills.end()
+    await asyncio.sleep(5)
+    assert [one.phase for one in stage.drills.states()] == ["ended"]

@@ -112,6 +112,28 @@ def test_a_quiet_hour_ends_the_count(tmp_path, stored, count):
     assert (crashes.count, CrashCount(tmp_path, 0).count) == (0, 1)
 
 
+@pytest.mark.parametrize("counts", [(0, 0), (3, 0), (1, 4)])
+def test_a_drill_leaves_the_counts_as_they_are(tmp_path, counts):
+    (tmp_path / "start-count").write_text("{} {}".format(*counts))
+    next_starts = []
+    crashes = CrashCount(tmp_path, 0)
+    crashes.update(0)
+    crashes.run_uncounted(lambda _: next_starts.append(CrashCount(tmp_path, 0)), 0)
+    assert [(one.count, one.long_run_count) for one in next_starts] == [counts]
+
+
+def test_a_run_counts_again_if_its_drill_has_failed(tmp_path):
+    def fail(down_ms):
+        raise FileNotFoundError
+
+    crashes = CrashCount(tmp_path, 0)
+    crashes.update(0)
+    with pytest.raises(FileNotFoundError):
+        crashes.run_uncounted(fail, 0)
+    crashes.update(1)
+    assert CrashCount(tmp_path, 0).count == 1
+
+
 def crash_after(data, *minutes):
     for run_minutes in minutes:
         crashes = CrashCount(data, 0)

@@ -21,6 +21,13 @@ def test_a_drill_is_started_followed_and_ended(cluster: FakeCluster, http: TestC
     assert cluster.drills.ended
 
 
+def test_a_drill_that_cannot_end_early_says_so(cluster: FakeCluster, http: TestClient) -> None:
+    http.post("/v1/drills", json={"drill": "kill", "watchdog": False})
+    cluster.drills.failure = Refused("it cannot end early")
+    refused = http.delete("/v1/drills/current")
+    assert (refused.status_code, refused.json()["detail"]) == (409, "it cannot end early")
+
+
 @pytest.mark.parametrize("name", ["4", "x", "3.png", "3%2F", "٣", "9" * 5000])
 def test_an_unknown_drill_is_not_found(http: TestClient, name: str) -> None:
     http.post("/v1/drills", json={"drill": "kill"})
