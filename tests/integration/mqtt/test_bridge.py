@@ -6,14 +6,19 @@ import signal
 import socket
 import sys
 import time
+from contextlib import closing
 
 import pytest
+import yaml
 
-from examples.mqtt.bridge import Bridge, Settings, topic_of
+from examples.mqtt.bridge import Bridge, HealthCheck, Settings, topic_of
+from examples.thermostat import thermostat
 from raftpi.client import AsyncClient, Client, Put
+from raftpi.errors import Refused
 from tests.integration.cluster.conftest import make_cluster, three  # noqa: F401
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.integration.compatibility.versions import FLOOR, TODAY, release_from_history
 from tests.integration.mqtt.programs import (
     BRIDGE,
     DEBIAN_PAHO,
@@ -31,7 +36,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
-STATUS = "raftpi-cluster/status"
+STATUS, HEALTH = "raftpi-cluster/status", "raftpi-cluster/health"
 ACTIVE, WAITING = "active: read all", "waiting for the lock"
 ODD_KEYS = [
     *(b"", b"+", b"#", b"a+/#b", b"%", b"%2B", b"$SYS", b"/", b"a//b/", b"set", b"a/set", b"%73et"),
@@ -46,6 +51,7 @@ class Home:
 
     def __init__(self, cluster, client, directory, **environment):
         self._environment = environment
+        self.library = ENVIRONMENT["PYTHONPATH"]
         self.cluster, self.client, self._directory = cluster, client, directory
         self.broker = Mosquitto(directory)
         self.programs = []
@@ -55,7 +61,7 @@ class Home:
             words,
             self._directory / f"program{len(self.programs)}.log",
             **self._environment,
-            PYTHONPATH=f"{ENVIRONMENT['PYTHONPATH']}:{paho}",
+            PYTHONPATH=f"{self.library}:{paho}",
         )
         self.programs.append(program)
         return program
@@ -345,7 +351,8 @@ def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):
     async def write_twice():
         async with AsyncClient(home.cluster.endpoints(), timeout_s=30) as client:
             async with client.lock("bridge", 60) as lock:
-                bridge = Bridge(Settings(host="127.0.0.1", prefix="home/"), client, client, lock)
+                settings = Settings(host="127.0.0.1", prefix="home/")
+                bridge = Bridge(settings, client, client, lock, HealthCheck())
                 await bridge.write(b"home/a", b"in time")
             await bridge.write(b"home/a", b"late")
 
@@ -362,13 +369,13 @@ def test_a_removed_board_loses_its_topics_and_the_lock_names_the_board(home):
     assert [lock.value for lock in home.client.locks()] == [socket.gethostname().encode()]
 
     def is_forgotten():
-        retained = home.broker.retained()
-        is_named = any(removed.name in topic for topic in retained)
-        return not is_named and retained["raftpi-cluster/health"] == b"ok"
+        return not any(removed.name in topic for topic in home.broker.retained())
 
     home.client.change_members("remove", removed.id, force=True)
     wait_until(is_forgotten, "the board has no topics although it runs", 60, poll_s=0.2)
+    home.wait_for_topics({HEALTH: b"degraded"})  # its daemon must be stopped
     home.cluster.kill(removed.id)
+    home.wait_for_topics({HEALTH: b"ok"})
     assert removed.id not in [one.id for one in home.client.survey(others_s=30)]
 
 
@@ -399,6 +406,49 @@ def test_home_assistant_sees_a_killed_leader_and_a_lost_majority(home):
     home.wait_until_topics_equal_keys()
     home.wait_for_topics({health: b"ok"})
     home.assert_no_message_circles()
+
+
+@pytest.mark.parametrize("release", [None, FLOOR], ids=["today", "oldest"])
+def test_the_health_is_that_of_the_command(make_cluster, tmp_path, release):  # noqa: F811
+    """The role also copies the bridge to boards that still have an older raftpi."""
+    cluster = make_cluster(1)
+    with (cluster.home(1) / "raftpi.toml").open("a") as config:
+        config.write("\n[store]\nlimit_bytes = 2000000\n")
+    cluster.start()
+    endpoints = ",".join(cluster.endpoints())
+    version = release_from_history(release, tmp_path / "release") if release else TODAY
+    client = Client(endpoints, timeout_s=30)
+    with client, closing(Home(cluster, client, tmp_path, RAFTPI_ENDPOINTS=endpoints)) as home:
+        if release:
+            home.library = tmp_path / "release"
+        home.broker.start()
+        home.bridge()
+        home.wait_for_topics({HEALTH: b"ok", STATUS: b"online"})
+        with pytest.raises(Refused):
+            [client.put(f"log/{number}", bytes(20_000)) for number in range(200)]
+        home.wait_for_topics({HEALTH: b"degraded"})
+        retained = home.broker.retained()
+        sensor = json.loads(retained["homeassistant/sensor/raftpi/health/config"])
+        attributes = json.loads(retained[sensor["json_attributes_topic"]])
+        assert [problem["id"] for problem in attributes["problems"]] == ["memory:pi1"]
+        check = version.end("-m", "raftpi", "status", "--check", "--json", "--endpoints", endpoints)
+        assert attributes == json.loads(check.stdout)
+        client.delete_prefix("log/")
+        home.wait_for_topics({HEALTH: b"ok"})
+
+
+def test_the_number_of_the_manual_changes_the_set_point_of_the_thermostat(home):
+    [text] = blocks("docs/MQTT.md", "yaml", "number:")
+    [number] = [one["number"] for one in yaml.safe_load(text)["mqtt"] if "number" in one]
+    home.broker.start()
+    home.client.put(thermostat.SET_POINT, "18")
+    home.bridge()
+    home.wait_for_topics({number["availability_topic"]: b"online", number["state_topic"]: b"18"})
+    with home.subscriber() as subscriber:
+        for celsius in number["min"], number["min"] + number["step"], number["max"]:
+            subscriber.send(number["command_topic"], str(celsius))
+            home.wait_for_topics({number["state_topic"]: str(celsius).encode()})
+            assert thermostat.number_in(home.client.get(thermostat.SET_POINT), 0) == celsius
 
 
 @both_pahos

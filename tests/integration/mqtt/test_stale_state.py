@@ -4,7 +4,7 @@ import asyncio
 from contextlib import aclosing
 from types import SimpleNamespace
 
-from examples.mqtt.bridge import Bridge, Settings, topic_of
+from examples.mqtt.bridge import Bridge, HealthCheck, Settings, topic_of
 from raftpi.client import WatchEvent
 from raftpi.coordination import KeyChange
 
@@ -23,7 +23,8 @@ def test_only_the_current_reset_is_published():
 
     async def follow():
         client = SimpleNamespace(watch=lambda *_, **__: aclosing(events()))
-        bridge = Bridge(settings, client, client, SimpleNamespace(check=lambda: None))
+        lock = SimpleNamespace(check=lambda: None)
+        bridge = Bridge(settings, client, client, lock, HealthCheck())
         bridge.broker.retain = retain
         await bridge.follow(SimpleNamespace(create_task=lambda work: work.close()))
 

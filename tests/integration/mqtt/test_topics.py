@@ -57,7 +57,7 @@ def test_every_key_has_a_topic_of_its_own_that_is_no_command(parts):
 
 def test_every_entity_has_its_own_id_and_a_state():
     roles = {"pi.1": "leader", "pi_1": "offline"}
-    topics = dict(describe(Settings(host="broker", prefix="home/"), "degraded", roles))
+    topics = dict(describe(Settings(host="broker", prefix="home/"), {"state": "down"}, roles))
     # Home Assistant ignores other topics: TOPIC_MATCHER in its mqtt/discovery.py.
     pattern = r"homeassistant/\w+/raftpi/[a-zA-Z0-9_-]+/config"
     entities = [json.loads(text) for topic, text in topics.items() if re.fullmatch(pattern, topic)]
@@ -71,6 +71,12 @@ def test_every_entity_has_its_own_id_and_a_state():
         "pi_1 role": ("offline", "raftpi-cluster/status"),
         "Online": ("online", None),
     }
+
+
+def test_the_bridge_is_not_online_before_it_has_a_verdict():
+    topics = dict(describe(Settings(host="broker", prefix="home/"), None, {"pi1": "leader"}))
+    states = [topic for topic in topics if topic.startswith("raftpi-cluster/")]
+    assert states == ["raftpi-cluster/prefix", "raftpi-cluster/role/pi1"]
 
 
 def test_the_comments_of_the_settings_file_show_the_defaults():
