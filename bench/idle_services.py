@@ -26,16 +26,23 @@ from bench.wifi import address
 from raftpi.web.tokens import ADMIN, add_token
 
 SERVICES = ["heater", "mosquitto", "name-server"]
+CHECK = "mosquitto_pub -u boards -P choose-another -t check -n"
 FILES = {
     "entries.toml": f"""
         heater = {{}}
-        mosquitto = {{address = "{address(50)}", check = "mosquitto_pub -t check -n"}}
+        mosquitto = {{address = "{address(50)}", check = "{CHECK}"}}
         photo-backup = {{calendar = "03:00"}}
         name-server = {{unit = false, address = "{address(53)}"}}
         """,
     "systemd/system/heater.service": "[Service]\nExecStart=sleep infinity\n",
     "systemd/system/photo-backup.service": "[Service]\nType=oneshot\nExecStart=true\n",
-    "mosquitto/mosquitto.conf": "persistence false\nlistener 1883\nallow_anonymous true\n",
+    "mosquitto/mosquitto.conf": (
+        "persistence false\nlistener 1883\npassword_file /run/mosquitto-passwords\n"
+    ),
+    "systemd/system/mosquitto.service.d/settings.conf": """[Service]
+ExecStartPre=mosquitto_passwd -c -b /run/mosquitto-passwords boards choose-another
+ExecStartPre=chown mosquitto: /run/mosquitto-passwords
+""",
 }
 # The lines of these files in systemd/ that change processor time or memory.
 UNIT_FILES = {

@@ -5,15 +5,13 @@ import shutil
 from pathlib import Path
 
 from tests.deployment.boards.household import BOARDS, LAPTOP, SUBNET
-from tests.deployment.boards.one_board import MOVE_LIMIT_S
+from tests.deployment.boards.one_board import MOVE_LIMIT_S, PASSWORD, USER
 from tests.support.waiting import wait_until
 
 PACKAGES = ("mosquitto-clients", "python3-paho-mqtt", "busybox", "bind9-dnsutils")
 ROUTER = f"{SUBNET}.1"
 BROKER = f"{SUBNET}.50"
 NAME_SERVER = f"{SUBNET}.53"
-USER = "home"
-PASSWORD = "choose-a-password"
 MESSAGES = "/srv/messages"
 PRINT_LEASE = "/srv/print-lease"
 

@@ -15,6 +15,8 @@ PAGE = "docs/SERVICES.md"
 # Tests trigger the job and count its attempts. Shortly before a due time, it would get one more.
 ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "2199-01-01 03:00"}\n'
 (BROKER_TASKS,) = blocks(PAGE, "yaml", "Install the broker")
+USER, PASSWORD = "home", "choose-a-password"
+LOGIN = ("-u", USER, "-P", PASSWORD)
 HOLDER = "raftpi-holder@mosquitto"
 # The heater ignores SIGTERM, and its unit would wait for ever and spare its children.
 OTHER_TASKS = """
@@ -104,7 +106,8 @@ class Observer:
         wait_until(all_wait, "both services have two standbys", MOVE_LIMIT_S, poll_s=1)
 
     def publish(self, computer):
-        words = ("timeout", "3", "mosquitto_pub", "-h", self.address, "-q", "1", "-t", "t", "-n")
+        message = ("-q", "1", "-t", "t", "-n")
+        words = ("timeout", "3", "mosquitto_pub", "-h", self.address, *LOGIN, *message)
         wait_until(lambda: computer.attempt(*words).returncode == 0, "the broker answers", 15, 0.3)
 
     @contextmanager

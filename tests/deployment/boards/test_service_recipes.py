@@ -1,5 +1,6 @@
 """The recipes of SERVICES.md, used from another computer before and after a pulled cable."""
 
+import json
 import re
 import textwrap
 from collections.abc import Iterator
@@ -19,7 +20,14 @@ from tests.deployment.boards.household import (
     cable_pulled,
     new_household,
 )
-from tests.deployment.boards.one_board import BROKER_TASKS, MOVE_LIMIT_S, block, use_repository
+from tests.deployment.boards.one_board import (
+    BROKER_TASKS,
+    LOGIN,
+    MOVE_LIMIT_S,
+    PASSWORD,
+    block,
+    use_repository,
+)
 from tests.deployment.boards.second_week import assert_all_is_well
 from tests.deployment.boards.services import is_active, journal
 from tests.support.waiting import wait_until
@@ -29,7 +37,7 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mar
 BROKER = f"{SUBNET}.50"
 NAME_SERVER = f"{SUBNET}.53"
 LAMP = f"{SUBNET}.60"
-PASSWORD = "choose-a-password"
+GATEWAY = f"{SUBNET}.80"
 UNBOUND_SETTINGS = "/etc/unbound/unbound.conf.d"
 # Otherwise unbound would try to reach the root servers.
 FORWARD_TO_THE_ROUTER = f'forward-zone:\n  name: "."\n  forward-addr: {SUBNET}.1\n'
@@ -37,19 +45,21 @@ FORWARD_TO_THE_ROUTER = f'forward-zone:\n  name: "."\n  forward-addr: {SUBNET}.1
 SETTINGS = (
     block("yaml", "check: mosquitto_pub -u"),
     block("yaml", "name-server:"),
+    block("yaml", "gateway: {"),
     # The test cannot wait for the night.
     block("yaml", "lights-off:").replace("23:30", "minutely"),
 )
 TASKS = "\n".join(
     [
-        BROKER_TASKS.split("\n\n")[0],
-        block("yaml", "List the users"),
+        BROKER_TASKS,
+        block("yaml", "mqtt/tasks.yml"),
         block("yaml", "Install the name server"),
         block("yaml", "Install the recorder"),
         block("yaml", "Install the job"),
     ]
 )
 ASK_FOR_THE_BROKER = block("sh", "dig ").split()
+WRITE_A_READING = block("sh", "Bearer $TOKEN")
 RUN_THE_JOB = block("sh", "one-board trigger")
 
 
@@ -65,12 +75,14 @@ def household(bench: Bench, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             board.path(f"{UNBOUND_SETTINGS}/router.conf").write_text(FORWARD_TO_THE_ROUTER)
         LAPTOP.run("apt-get", "install", "-y", "mosquitto-clients", "bind9-dnsutils")
         start_lamp()
-        services = {}
-        for text in SETTINGS:
-            services.update(yaml.safe_load(text)["raftpi_one_board"])
-        variables = {"raftpi_own_tasks": "own.yml", "raftpi_one_board": services}
-        with (laptop.clone / "ansible/inventory.yml").open("a") as inventory:
-            inventory.write(textwrap.indent(yaml.safe_dump(variables), "    "))
+        variables, services = {}, {}
+        for settings in map(yaml.safe_load, SETTINGS):
+            services |= settings.pop("raftpi_one_board")
+            variables |= settings
+        inventory = laptop.clone / "ansible/inventory.yml"
+        text = re.sub(r"(?m)^ *raftpi_web_listen:.*\n", "", inventory.read_text())
+        variables["raftpi_one_board"] = services
+        inventory.write_text(text + textwrap.indent(yaml.safe_dump(variables), "    "))
         install(household, TASKS)
         yield household
 
@@ -79,9 +91,9 @@ def household(bench: Bench, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 def standbys(household: Household) -> None:
     def all_wait() -> bool:
         rows = BOARDS[0].attempt("raftpi", "locks", "one-board/").stdout.splitlines()[1:]
-        return [row.split()[-1] for row in rows if "lights-off" not in row] == ["2", "2"]
+        return [row.split()[-1] for row in rows if "lights-off" not in row] == ["2"] * 3
 
-    wait_until(all_wait, "both services have two standbys", MOVE_LIMIT_S, poll_s=1)
+    wait_until(all_wait, "all services have two standbys", MOVE_LIMIT_S, poll_s=1)
 
 
 def install(household: Household, tasks: str) -> None:
@@ -149,6 +161,58 @@ def wait_for_record() -> Board:
 def resolves_by_udp() -> bool:
     answer = LAPTOP.attempt(*ASK_FOR_THE_BROKER, "+notcp", "+ignore", "+tries=1", "+timeout=2")
     return answer.stdout.split() == [BROKER]
+
+
+def write_reading(household: Household, value: str) -> Board:
+    """Repeat the sensor's request until it succeeds, and return the board with the address."""
+    token = (household.laptop.home / ".config/raftpi/token").read_text().strip()
+    script = WRITE_A_READING.replace("21.5", value)
+
+    def is_written() -> bool:
+        done = LAPTOP.attempt("env", f"TOKEN={token}", "timeout", "5", "sh", "-ec", script)
+        return done.returncode == 0
+
+    wait_until(is_written, "the reading is written", MOVE_LIMIT_S, poll_s=1)
+    holder = board_at(GATEWAY)
+    assert holder.run("raftpi", "get", "sensors/attic/temperature").strip() == value
+    return holder
+
+
+def retained(topic: str) -> str:
+    words = ("mosquitto_sub", "-h", BROKER, *LOGIN, "-t", topic, "-C", "1", "-W", "3")
+    return LAPTOP.attempt("timeout", "5", *words).stdout.strip()
+
+
+def wait_for_health(health: str, problem_ids: list[str]) -> None:
+    def is_shown() -> bool:
+        details = json.loads(retained("raftpi-cluster/health/details") or "{}")
+        found = [one["id"] for one in details.get("problems", [])]
+        states = [retained(f"raftpi-cluster/{name}") for name in ("health", "status")]
+        return (states, found) == ([health, "online"], problem_ids)
+
+    wait_until(is_shown, f"the health is {health}", MOVE_LIMIT_S, poll_s=2)
+
+
+def test_the_bridge_publishes_the_verdict_from_its_sandbox() -> None:
+    wait_for_health("ok", [])
+    other = next(board for board in BOARDS if board != board_at(BROKER))
+    with cable_pulled(other):
+        wait_for_health("degraded", [f"silent:{other.name}"])
+    wait_for_health("ok", [])
+
+
+def test_one_address_follows_a_healthy_gateway(household: Household) -> None:
+    first = write_reading(household, "18")
+    without_token = ("curl", "-s", "-o/dev/null", "-w%{http_code}", f"{GATEWAY}:8000/v1/kv/a")
+    assert LAPTOP.run(*without_token) == "401"
+    first.run("systemctl", "stop", "raftpi-web")
+    try:
+        second = write_reading(household, "19")
+    finally:
+        first.run("systemctl", "start", "raftpi-web")
+    assert second != first
+    with cable_pulled(second):
+        assert write_reading(household, "20") != second
 
 
 def test_the_broker_needs_its_password_on_each_board() -> None:

@@ -42,15 +42,16 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mar
 FIRST = BOARDS[0]
 SERVICES = ("thermostat", "dnsmasq", "mosquitto")
 SETTINGS = ("check: mosquitto_pub -u", "thermostat: {}", "dnsmasq: {")
-RECIPES = ("List the users", "mqtt/tasks.yml", "thermostat/tasks.yml", "dhcp/tasks.yml")
-TASKS = "\n".join([BROKER_TASKS.split("\n\n")[0], *(block("yaml", one) for one in RECIPES)])
+RECIPES = ("mqtt/tasks.yml", "thermostat/tasks.yml", "dhcp/tasks.yml")
+TASKS = "\n".join([BROKER_TASKS, *(block("yaml", one) for one in RECIPES)])
 SET_POINT = "raftpi/home/set-point"
 COUNT = "raftpi/home/heated-seconds"
 VALVE = "house/valve"
 DELAY_LIMIT_MS = 3000
 WARNING = "#what-fits"
 # Debian's own settings turn persistence on.
-BROKER_WITH_PERSISTENCE = "listener 1883\nallow_anonymous true\n"
+BROKER_WITH_PERSISTENCE = "listener 1883\npassword_file /run/mosquitto-passwords\n"
+DROP_IN = "/etc/systemd/system/mosquitto.service.d/settings.conf"
 
 
 class House:
@@ -303,6 +304,7 @@ def test_a_broker_with_persistence_goes_back_and_the_example_mends_it(
     move(BOARDS[1], "mosquitto")
     for board in BOARDS:
         board.path("/etc/mosquitto/conf.d/lan.conf").write_text(BROKER_WITH_PERSISTENCE)
+        board.run("sed", "-i", "1s/.*/# the checksum of these settings/", DROP_IN)
     for value, board in enumerate(BOARDS[:2]):
         move_broker(board)
         subscriber.send(VALVE, value, "--retain")

@@ -259,3 +259,10 @@ def test_the_columns_and_fields_of_the_status_are_all_explained() -> None:
     fields = status_document(status, highest_index=0, leader=None)
     reference = PAGES["docs/REFERENCE.md"].split("### NodeStatus\n")[1].split("\n#")[0]
     assert [name for name in fields if not re.search(f"`{name}[`:]", STATUS + reference)] == []
+
+
+def test_every_client_of_a_broker_logs_in() -> None:
+    commands = re.findall(r"mosquitto_[ps]ub -.*", TEXT)
+    assert commands
+    assert [command for command in commands if " -P " not in command] == []
+    assert "allow_anonymous" not in TEXT
