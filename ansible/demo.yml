@@ -10,7 +10,7 @@
 - name: Demonstrate what happens when cables are disconnected
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
     - name: Run the failover demo

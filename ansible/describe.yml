@@ -4,7 +4,7 @@
 - name: Compare the boards with the inventory
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
     - name: Describe the board

@@ -5,7 +5,7 @@
 - name: Apply the settings for messages and access
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
     - name: Apply the settings for messages and access

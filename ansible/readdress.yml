@@ -5,7 +5,7 @@
 - name: Find boards at their old addresses
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
     - name: Find boards at their old addresses

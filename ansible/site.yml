@@ -7,7 +7,9 @@
 - name: Prepare all boards, and start new ones
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  # RES_OPTIONS is that of raftpi.service. Without PYTHONSAFEPATH, Ansible's modules would import files
+  # of the login directory, as root.
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" }
   become: true
   roles:
     - role: raftpi
@@ -17,7 +19,7 @@
 - name: Give boards their vote
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" }
   become: true
   tasks:
     - name: Give boards their vote
@@ -29,7 +31,7 @@
 - name: Change one board at a time, the leader last
   hosts: "{{ groups['raftpi'] | raftpi_update_order(hostvars | default({})) }}"
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" }
   become: true
   serial: 1
   tasks:
@@ -42,7 +44,7 @@
 - name: Finish, and print the result
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" }
   become: true
   tasks:
     # The same task in survey.yml has ended only the first play.

@@ -5,7 +5,7 @@
 - name: Show the cluster
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   ignore_unreachable: true
   tasks:

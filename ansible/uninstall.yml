@@ -5,7 +5,7 @@
 - name: Uninstall raftpi
   hosts: raftpi
   gather_facts: false
-  environment: { RES_OPTIONS: "timeout:1" } # as in raftpi.service
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
     - name: Uninstall raftpi

@@ -5,7 +5,7 @@ echo "hostname=$(uname -n)"
 # Unlike the machine id, this differs also between copies of one SD card.
 echo "boot_id=$(cat /proc/sys/kernel/random/boot_id)"
 echo "system=$(. /etc/os-release && echo "$PRETTY_NAME")"
-echo "python=$(/usr/bin/python3 -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null)"
+echo "python=$(/usr/bin/python3 -I -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null)"
 [ -r /proc/device-tree/model ] && echo "model=$(tr -d '\000' </proc/device-tree/model)"
 ls /dev/gpiochip* >/dev/null 2>&1 && echo "gpio=yes"
 for interface in /sys/class/net/*; do

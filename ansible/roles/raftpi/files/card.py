@@ -1,7 +1,8 @@
 """Print what the SD card of this board says that it is, as one JSON object. Nothing is changed.
 
-Unlike survey.py, this works with any damage: what cannot be read is 0 or empty. So the playbooks
-that remove a board or recover a cluster can use it too.
+Unlike survey.py, this works with damaged files: what they do not say is 0 or empty. So the
+playbooks that remove a board or recover a cluster can use it too. It fails only if the data cannot
+be read, because a card without data may become any node.
 """
 
 import json
@@ -31,7 +32,8 @@ def card(etc: Path) -> dict[str, Any]:
     names = {one["id"]: str(one.get("name", "")) for one in members if _is_id(one.get("id"))}
     number = node["id"] if _is_id(node.get("id")) else 0
     data = str(node.get("data", DATA))
-    identity = _read(Path(data, "identity"))
+    identity_path = Path(data, "identity")
+    identity = identity_path.read_bytes() if identity_path.exists() else b""
     data_id, data_name = _owner(identity)
     return {
         "id": number,

@@ -91,7 +91,7 @@ def forget(root):
 def _refuses(release, settings):
     if not release.is_dir():
         return False
-    check = [sys.executable, "-m", "raftpi", "node", "--config", settings, "--check"]
+    check = [sys.executable, "-E", "-s", "-m", "raftpi", "node", "--config", settings, "--check"]
     done = subprocess.run(check, cwd=release, capture_output=True, check=False)
     return done.returncode == WRONG_SETTINGS_EXIT_CODE
 

@@ -56,6 +56,9 @@ TEXTS = {
         "Correct `raftpi_static_address` or `raftpi_address` of {board} in the inventory.",
     ),
 }
+IF_UNREAD = (
+    "Repair this on the board, or write a new SD card for it. Until then, switch the board off."
+)
 # These cards belong to no member, so the members lose nothing if such a board is wiped or left out.
 OF_NO_MEMBER = ("copy", "stranger")
 # These matter only if the settings of the inventory are written.
@@ -81,6 +84,30 @@ def cards(hosts: Iterable[str], hostvars: Mapping[str, Any]) -> dict[str, Table]
         for host, result in results.items()
         if result.get("rc") == 0
     }
+
+
+def unread_cards(hosts: Iterable[str], hostvars: Mapping[str, Any]) -> list[Contradiction]:
+    """Return one for each board that answers, but whose card could not be read.
+
+    It may be the card of any member.
+    """
+    found = []
+    for host in hosts:
+        result = hostvars[host].get("raftpi_card_run") or {}
+        if result.get("failed") and not result.get("unreachable"):
+            error = result.get("stderr") or result.get("module_stderr") or result["msg"]
+            reason = "".join(error.strip().splitlines()[-1:])
+            found.append(
+                Contradiction(
+                    host=host,
+                    doubtful_hosts=[host],
+                    is_member=True,
+                    is_about_id=True,
+                    cause=f"The SD card of {host} cannot be read: {reason}",
+                    remedy=IF_UNREAD,
+                )
+            )
+    return found
 
 
 def contradictions(
@@ -253,6 +280,7 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_cards": cards,
+            "raftpi_unread_cards": unread_cards,
             "raftpi_contradictions": contradictions,
             "raftpi_doubtful_hosts": doubtful_hosts,
             "raftpi_contradiction_lines": contradiction_lines,

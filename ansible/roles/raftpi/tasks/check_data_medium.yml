@@ -3,7 +3,7 @@
 - name: Find out whether the data directory is in memory
   ansible.builtin.script:
     cmd: "{{ (raftpi_repository ~ '/raftpi/system/mounts.py') | quote }} {{ raftpi_data_directory | quote }}"
-    executable: /usr/bin/python3
+    executable: /usr/bin/python3 -I
   register: raftpi_data_medium
   changed_when: false
   check_mode: false

@@ -3,7 +3,7 @@
 - name: Try the ports of the boards that join
   ansible.builtin.script:
     cmd: closed_ports.py {{ raftpi_joining_ports | rejectattr('host', 'equalto', inventory_hostname) | list | to_json | quote }}
-    executable: /usr/bin/python3
+    executable: /usr/bin/python3 -I
   register: raftpi_ports_run
   changed_when: false
 

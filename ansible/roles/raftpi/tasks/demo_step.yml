@@ -37,11 +37,11 @@
 - name: Start to watch
   ansible.builtin.command:
     argv: >-
-      {{ ['/usr/bin/python3', '-B', 'demo_watch.py', raftpi_demo_step.kind, 'result.json']
+      {{ ['/usr/bin/python3', '-P', '-s', '-B', 'demo_watch.py', raftpi_demo_step.kind, 'result.json']
       + raftpi_demo_boards | map(attribute='name') | list + ['--timeout=' ~ raftpi_show_timeout_s] }}
     chdir: /run/raftpi-demo
   environment:
-    PYTHONPATH: /opt/raftpi/current
+    PYTHONPATH: /run/raftpi-demo:/opt/raftpi/current
   delegate_to: "{{ raftpi_demo_roles.watcher.host }}"
   changed_when: false
 

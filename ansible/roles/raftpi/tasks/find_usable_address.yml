@@ -12,6 +12,7 @@
       vars:
         raftpi_words:
           - "{{ ansible_playbook_python }}"
+          - -I
           - "{{ role_path | default(playbook_dir ~ '/../ansible/roles/raftpi') }}/files/usable_address.py"
           - "{{ raftpi_ssh_host }}"
           - "{{ raftpi_ssh_port }}"
