@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from installer import ssh_errors
+
 APT_LOCK = re.compile(r"^/var/(lib|cache)/(apt|dpkg)/", re.MULTILINE)
 
 
@@ -53,7 +55,13 @@ class Board:
         return "IDENTIFICATION HAS CHANGED" in self.login_error
 
     @property
+    def login_cause(self) -> ssh_errors.Cause | None:
+        return ssh_errors.find(self.login_error, host=self.host, target=self.target)
+
+    @property
     def is_silent(self) -> bool:
+        if cause := self.login_cause:
+            return cause.is_silent
         return bool(self.login_error) and not self.refuses_key and not self.has_new_host_key
 
     @property

@@ -69,6 +69,8 @@ def _login_problem(board: Board) -> Problem:
             "its host key has changed, so it may be another machine.",
             f"Only if you have written or changed its SD card, run: ssh-keygen -R {name}",
         )
+    if cause := board.login_cause:
+        return cause.wrong, cause.remedy
     reason = board.login_error.splitlines()[-1].rpartition("via ssh: ")[2].rstrip(".")
     if board.is_silent and "Connection refused" in reason:
         return (
@@ -89,10 +91,17 @@ def _login_problem(board: Board) -> Problem:
             "the login was refused, and your SSH key needs its passphrase.",
             f'Type it when you are asked, or run: eval "$(ssh-agent)"; ssh-add {shlex.join(keys)}',
         )
+    # ssh-copy-id needs another way to log in.
+    how = (
+        "add your public key to ~/.ssh/authorized_keys there, with a keyboard or from another "
+        "computer. The board accepts no password by SSH."
+        if reason.endswith("(publickey)")
+        else f"run: ssh-copy-id {board.target}"
+    )
     return (
         f"the login was refused ({reason}).",
         f"If your user there has another name, write USER@{board.host} (in an inventory: "
-        f"ansible_user). If the board lacks your key, run: ssh-copy-id {board.target}",
+        f"ansible_user). If the board lacks your key, {how}",
     )
 
 
