@@ -72,8 +72,10 @@ def _apply(session: Session) -> bool:
     _agree_on_plan(session, states, lines)
     if text:
         inventory.write(text)
+    is_new = not any(one.has_data for one in states)
     states = _play(session, states, [*votes] or ["site"])
-    _report(session, states, [*plan.left_to_do(states), *old_addresses.reminders(states)])
+    left = [*plan.left_to_do(states), *old_addresses.reminders(states)]
+    _report(session, states, left, is_new=is_new)
     return not (votes and plan.without_vote(states))
 
 
@@ -128,12 +130,14 @@ def _play(
     return states
 
 
-def _report(session: Session, states: Sequence[State], left: Sequence[str]) -> None:
+def _report(
+    session: Session, states: Sequence[State], left: Sequence[str], *, is_new: bool = False
+) -> None:
     def verdict_of(board: Board) -> str:
         return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
 
     notes = [*left, *session.slips, *session.doubts]
-    print(f"\n{next_steps.report(states, session.advice, notes, verdict_of)}")
+    print(f"\n{next_steps.report(states, session.advice, notes, verdict_of, is_new=is_new)}")
 
 
 def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequence[str]) -> None:

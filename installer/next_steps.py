@@ -61,9 +61,17 @@ def after_playbook(states: Sequence[State]) -> None:
 
 
 def report(
-    states: Sequence[State], advice: str, left: Sequence[str], verdict_of: Callable[[Board], str]
+    states: Sequence[State],
+    advice: str,
+    left: Sequence[str],
+    verdict_of: Callable[[Board], str],
+    *,
+    is_new: bool = False,
 ) -> str:
-    """Let this computer use the cluster, and return the last lines of `make boards`."""
+    """Let this computer use the cluster, and return the last lines of `make boards`.
+
+    Only a cluster that `is_new` gets the first commands to try.
+    """
     source, has_access = (current(states) or states)[0], use_cluster(states)
     parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
     failing = [one for one in current(states) if one.lacks_dashboard]
@@ -78,7 +86,7 @@ def report(
     if not has_access and not source.wanted.is_insecure:
         is_removed = credentials.public_key() in access.removed_identities(states)
         left = [*left, KEY_REMOVED if is_removed else NO_ACCESS]
-    elif is_healthy and not left:
+    elif is_new and is_healthy and not left:
         parts.append(COMMANDS)
     # This computer may be unable to reach a cluster that works.
     on_board = "" if is_healthy else verdict_of(source.board).strip()

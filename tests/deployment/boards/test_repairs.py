@@ -58,12 +58,12 @@ FIRST, SECOND, THIRD = BOARDS
 CONFIG = "/etc/raftpi/raftpi.toml"
 DATA = "/var/lib/raftpi"
 OF_A_HOUSEHOLD = {
-    "systemctl disable --now raftpi-backup.timer": "raftpi-backup.timer is not enabled",
-    "systemctl stop raftpi-led; userdel raftpi-led": "the user raftpi-led is missing",
-    f"gpasswd -d {USER} raftpi": f"{USER} is not in the group raftpi",
-    ": > /etc/NetworkManager/conf.d/raftpi.conf": "conf.d/raftpi.conf has other content",
-    "rm /etc/avahi/services/raftpi.service": "services/raftpi.service is missing",
-    ": > /etc/raftpi/web-tokens.toml": "web-tokens.toml has other content",
+    "systemctl disable --now raftpi-backup.timer": "enable and start raftpi-backup.timer",
+    "systemctl stop raftpi-led; userdel raftpi-led": "create the user raftpi-led",
+    f"gpasswd -d {USER} raftpi": f"add {USER} to the group raftpi",
+    ": > /etc/NetworkManager/conf.d/raftpi.conf": "update /etc/NetworkManager/conf.d",
+    "rm /etc/avahi/services/raftpi.service": "create /etc/avahi/services/raftpi.service",
+    ": > /etc/raftpi/web-tokens.toml": "update /etc/raftpi/web-tokens.toml",
 }
 PINS = f"""\
     raftpi_pin_factory: {PIN_FACTORY}
@@ -118,7 +118,7 @@ def wait_for_verdict(laptop, text):
 
 
 def a_misspelt_value(household):
-    in_gateway = {f"echo 'lisen = 1' >> {CONFIG}": "raftpi.toml has other content"}
+    in_gateway = {f"echo 'lisen = 1' >> {CONFIG}": f"update {CONFIG}"}
     faults = {SECOND: in_gateway, THIRD: MISSPELT}
     damage(faults)
     pull_the_plug(SECOND, THIRD)
@@ -206,7 +206,7 @@ def a_removed_package(household):
     (command,) = re.findall("sudo apt install [^`]*", THIRD.attempt("raftpi", "doctor").stderr)
     type_on(THIRD, command)
     wait_until(lambda: is_active(THIRD, DAEMON), "the daemon starts by itself", 120)
-    assert "apt may remove the package python3-msgpack" in household.laptop.run("make boards")
+    assert "protect python3-msgpack from apt autoremove" in household.laptop.run("make boards")
     assert "python3-msgpack" in SECOND.run("apt-mark", "showmanual")
 
 

@@ -18,6 +18,7 @@ RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 class FakeAnsible:
     def __init__(self, off=""):
         self.off, self.clients, self.inventories, self.calls = off, [LAPTOP], (), []
+        self.survey = {}
 
     def group(self):
         return yaml.load(self.inventories[0].read_text(), yaml.BaseLoader)["raftpi"]
@@ -34,7 +35,9 @@ class FakeAnsible:
     def describe(self, boards, with_verdict=False):
         self.calls.append("verdict" if with_verdict else "describe")
         texts, wanted = {"trusted.toml": str(self.clients)}, {"clients": self.wanted_clients()}
-        states = three(clients=self.clients, record=RECORD, texts=texts, wanted=wanted)
+        states = three(
+            clients=self.clients, record=RECORD, texts=texts, wanted=wanted, **self.survey
+        )
         return [one for one in states if one.board in boards]
 
     def preview(self, _hosts):
@@ -43,8 +46,9 @@ class FakeAnsible:
     def play(self, name, options):
         assert set(WITHOUT_VERDICT) <= set(options), "the verdict would be printed twice"
         self.calls.append(name)
-        before, self.clients = self.clients, self.wanted_clients()
-        return before != self.clients
+        before = self.clients, self.survey
+        self.clients, self.survey = self.wanted_clients(), {}
+        return before != (self.clients, self.survey)
 
     def make_boards(self, words=""):
         self.inventories, self.calls = (), []
@@ -88,3 +92,14 @@ def test_the_last_lines_offer_no_dashboard_that_does_not_run():
     printed = next_steps.report(states, "", [], lambda _: "")
     assert "Dashboard: http://pi1.local:8000\n" in printed
     assert "Left to do:\n    The dashboard on pi2 is enabled, but does not run" in printed
+
+
+@pytest.mark.parametrize("is_new", [True, False])
+def test_only_a_new_cluster_gets_commands_to_try(monkeypatch, capsys, is_new):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, "The cluster is healthy."))
+    ansible = FakeAnsible()
+    ansible.make_boards("pi1.local YES=1")
+    capsys.readouterr()
+    ansible.survey = {"has_data": not is_new}
+    ansible.make_boards()
+    assert ("raftpi put temperature" in capsys.readouterr().out) == is_new

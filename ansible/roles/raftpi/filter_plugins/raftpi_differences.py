@@ -25,25 +25,36 @@ def difference_texts(
     service_files: Iterable[Table],
     unit_differences: Iterable[Table],
 ) -> list[str]:
-    """Return a text for each way in which a board differs from what it should have.
+    """Return what the run does about each way in which a board differs from the inventory.
 
+    The texts name the step and not the fault, because the owner has often just asked for it.
     `new_people` are not yet in the group raftpi. The two kinds of differences are results of
     `differing_files` and `differing_units`. The two kinds of files are compared here.
     """
-    texts = [f"the package {name} is missing" for name in survey["missing_packages"]]
-    texts += [f"apt may remove the package {name}" for name in survey["automatic_packages"]]
-    texts += [f"the user {name} is missing" for name in survey["missing_users"]]
-    texts += [f"{name} is not in the group raftpi" for name in new_people]
+    texts = [f"install the package {name}" for name in survey["missing_packages"]]
+    texts += [f"protect {name} from apt autoremove" for name in survey["automatic_packages"]]
+    texts += [f"create the user {name}" for name in survey["missing_users"]]
+    texts += [f"add {name} to the group raftpi" for name in new_people]
     if not survey["current"]:
-        texts.append("/opt/raftpi/current is missing")
-    texts += [f"{path} is damaged" for path in survey["damaged_files"][:NAMED_DAMAGED_COUNT]]
-    texts += [f"{path} does not belong to the user raftpi" for path in survey["foreign_data"]]
+        texts.append("restore the link /opt/raftpi/current")
+    texts += [f"repair {path}" for path in survey["damaged_files"][:NAMED_DAMAGED_COUNT]]
+    texts += [f"give {path} to the user raftpi" for path in survey["foreign_data"]]
     compared = differing_files([*access_files.values(), *service_files], survey["paths"])
     # A file may be listed for its content and for its mode. Like Ansible's `unique`, ignore case.
     unique_texts: dict[str, str] = {}
     for difference in [*file_differences, *compared, *unit_differences]:
         unique_texts.setdefault(difference["text"].lower(), difference["text"])
     return [*texts, *unique_texts.values()]
+
+
+def differences_by_host(hosts: Iterable[str], hostvars: Table) -> dict[str, list[str]]:
+    """Return the `difference_texts` of each host. A new board has none, because all is new."""
+    return {
+        host: hostvars[host]["raftpi_differences"]
+        if hostvars[host]["raftpi_survey"]["is_installed"]
+        else []
+        for host in hosts
+    }
 
 
 def differing_files(wanted: Iterable[Table], found: Table) -> list[Table]:
@@ -56,20 +67,21 @@ def differing_files(wanted: Iterable[Table], found: Table) -> list[Table]:
     for given in wanted:
         if given.get("when", True):
             file = {"mode": "0644", "owner": "root:root", "absent": False, "notify": [], **given}
-            if difference := _difference(file, found.get(file["dest"])):
-                differing.append(file | {"text": f"{file['dest']} {difference}"})
+            if text := _change(file, found.get(file["dest"])):
+                differing.append(file | {"text": text})
     return differing
 
 
-def _difference(file: Table, found: Table | None) -> str:
+def _change(file: Table, found: Table | None) -> str:
+    path = file["dest"]
     if file["absent"]:
-        return "is no longer wanted" if found else ""
+        return f"delete {path}" if found else ""
     if not found:
-        return "is missing"
+        return f"create {path}"
     if "content" in file and hashlib.sha256(file["content"].encode()).hexdigest() != found["hash"]:
-        return "has other content"
+        return f"update {path}"
     if not found["is_link"] and (file["owner"], file["mode"]) != (found["owner"], found["mode"]):
-        return f"has the owner {found['owner']} and the mode {found['mode']}"
+        return f"give {path} the owner {file['owner']} and the mode {file['mode']}"
     return ""
 
 
@@ -103,13 +115,11 @@ def differing_units(wanted: Iterable[Table], found: Table) -> list[Table]:
         state = found[unit["name"]]
         is_enabled, activity = state["UnitFileState"] == "enabled", state["ActiveState"]
         if unit["is_on"]:
-            faults = ["is not enabled"] * (not is_enabled) + ["does not run"] * (
-                activity != "active"
-            )
+            verbs = ["enable"] * (not is_enabled) + ["start"] * (activity != "active")
         else:
-            faults = ["is no longer wanted"] * (is_enabled or activity in ("active", "activating"))
-        if faults and unit.get("when", True):
-            differing.append({**unit, "text": f"{unit['name']} {' and '.join(faults)}"})
+            verbs = ["stop"] * (activity in ("active", "activating")) + ["disable"] * is_enabled
+        if verbs and unit.get("when", True):
+            differing.append({**unit, "text": f"{' and '.join(verbs)} {unit['name']}"})
     return differing
 
 
@@ -157,6 +167,7 @@ class FilterModule:
         """Return the filters by name."""
         return {
             "raftpi_difference_texts": difference_texts,
+            "raftpi_differences_by_host": differences_by_host,
             "raftpi_differing_files": differing_files,
             "raftpi_copies": copies,
             "raftpi_without_content": without_content,
