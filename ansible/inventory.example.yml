@@ -61,12 +61,12 @@ raftpi:
     # For boards without an LED:
     # raftpi_lamp: false
 
-    # The dashboard on every board, for example at http://192.168.1.11:8000. Users need a token. To
-    # create one, run `raftpi web-token anna --admin --file web-tokens.toml`, which prints it only
-    # once. For a device, write `--write sensors/attic/ --read set-points/` in place of `--admin`.
+    # The HTTP gateway on every board. Everybody needs a token for it: `make boards` creates the
+    # first one. See docs/SECURITY.md#http-tokens.
     # raftpi_web: true
+    # Open the gateway and its dashboard for phones, sensors and Prometheus, for example at
+    # http://192.168.1.11:8000. Without HTTPS, others in your network can read tokens and values.
     # raftpi_web_listen: 0.0.0.0:8000
-    # raftpi_web_tokens: web-tokens.toml
 
     # A copy of all keys on every board, each day. Seven copies stay.
     # raftpi_backup: /var/lib/raftpi-backup

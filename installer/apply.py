@@ -1,12 +1,14 @@
 """The steps of `make boards`. Each can be repeated, so that an interrupted run can be too."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from installer import (
     access,
     cards,
     checks,
     entries,
+    first_token,
     inventory,
     login,
     members,
@@ -72,6 +74,11 @@ def _apply(session: Session) -> bool:
     _agree_on_plan(session, states, lines)
     if text:
         inventory.write(text)
+    if first_token.is_needed(states):
+        states = first_token.create(
+            states, partial(session.ansible.describe, [one.board for one in states])
+        )
+        access.remember(access.wanted(states))
     is_new = not any(one.has_data for one in states)
     states = _play(session, states, [*votes] or ["site"])
     left = [*plan.left_to_do(states), *old_addresses.reminders(states)]
@@ -144,7 +151,8 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     request = session.request
     votes = plan.vote_steps(states) if request.can_agree or new_lines else []
     steps = ["Add to the inventory:", *yaml_text.indented(new_lines)] if new_lines else []
-    steps += [*plan.steps(states), *votes]
+    token_steps = first_token.steps(states)
+    steps += [*plan.steps(states), *token_steps, *votes]
     dropped = entries.dropped(states)
     steps += [
         f"Stop and disable {name} on all boards: {entries.VARIABLE} no longer has it."
@@ -155,7 +163,7 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     for warning in plan.memory_warnings(states) if votes else []:
         print(warning)
     _, removed = access.changes(states)
-    if new_lines or votes or dropped or (removed and request.can_agree):
+    if new_lines or votes or dropped or ((removed or token_steps) and request.can_agree):
         request.confirm("Go on?")
         if dropped:
             session.ansible.variables = {**session.ansible.variables, "raftpi_drop_entries": "true"}

@@ -39,17 +39,21 @@ raftpi:
 FIRST_SETTINGS = {
     "raftpi_lamp_settings": {"red": 17, "green": 27, "blue": 22, "common": "cathode"},
     "raftpi_web": True,
-    "raftpi_web_listen": "0.0.0.0:8000",
     "raftpi_backup": "/var/lib/raftpi-backup",
 }
 COMMENTS = {
     "raftpi_priority": "The board with the highest priority leads.",
     "raftpi_lamp": "Whether it has a status LED, which needs GPIO pins.",
     "raftpi_lamp_settings": "The status LED: GPIO numbers, and the common leg (cathode or anode).",
-    "raftpi_web": "The dashboard.",
+    "raftpi_web": "The HTTP gateway on each board.",
     "raftpi_backup": "A copy of all keys on each board, every night.",
-    "raftpi_web_tokens": "Who may use the dashboard.",
+    "raftpi_web_tokens": "Who may use the gateway.",
 }
+OPEN_GATEWAY = [
+    "# Open the gateway and its dashboard for phones, sensors and Prometheus. Without HTTPS,",
+    "# others in your network can read tokens and values: see docs/SECURITY.md#open-the-gateway.",
+    "# raftpi_web_listen: 0.0.0.0:8000",
+]
 NOTIFY = [
     "# A message when the cluster has a problem: see docs/MONITORING.md.",
     "# raftpi_notify_url: https://ntfy.sh/SECRET-TOPIC",
@@ -156,6 +160,7 @@ def text(hosts: Mapping[str, Table], clients: Sequence[Table], tokens_name: str)
     ]
     shared = [
         *_lines(common | ({"raftpi_web_tokens": tokens_name} if tokens_name else {})),
+        *([] if "raftpi_web_listen" in first else OPEN_GATEWAY),
         *([] if "raftpi_notify_url" in first else NOTIFY),
         "# Other computers that may use the cluster, with their public keys.",
         "raftpi_clients:",

@@ -81,6 +81,8 @@ def report(
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
         if has_access and credentials.token_path().exists():
             parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"
+    elif has_access:
+        parts.append("To see the dashboard, run `make show` and open the link in its last line.")
     parts.append(_path_advice())
     is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
     if not has_access and not source.wanted.is_insecure:

@@ -273,7 +273,7 @@ _WEB_KEYS: tuple[ConfigKey, ...] = (
     *(
         ConfigKey(section="web", name=name, kind=ValueType.PATH, default="", doc=doc)
         for name, doc in {
-            "tokens": "file with the tokens of `raftpi web-token`; if set, a token is required",
+            "tokens": "file with the tokens of `raftpi web-token`; a cluster with keys needs it",
             "certificate": "file with the TLS certificate chain (PEM); if set, HTTPS is used",
             "certificate_key": "file with the secret key of `certificate` (PEM)",
         }.items()

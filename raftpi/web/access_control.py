@@ -27,7 +27,7 @@ from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from raftpi.config.file import Config, WebSection
+from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import parse_endpoint
 from raftpi.rights import refused_by
@@ -86,11 +86,12 @@ class AccessControl:
     ) -> None:
         """Read the tokens. Raises KeyProblem for an invalid token file.
 
-        Raises ConfigurationError if other machines or websites can use the gateway without tokens.
+        Raises ConfigurationError without tokens, if the cluster has keys, or if other machines or
+        websites can use the gateway.
         """
         self._app, self._journal, self._sleep = app, journal, sleep
         self._body_bytes = config.cluster.key_bytes + config.cluster.value_bytes + MORE_BODY_BYTES
-        self._tokens = _open_tokens(config.web, journal)
+        self._tokens = _open_tokens(config, journal)
         self._origins = {origin.encode() for origin in config.web.origins}
         self._requests = RateLimiter(per_s=REQUESTS_PER_S, burst_count=REQUEST_BURST_COUNT)
         self._lines = RateLimiter(per_s=LINES_PER_S, burst_count=LINE_BURST_COUNT)
@@ -379,19 +380,22 @@ def _expire_old_cookie(headers: Mapping[bytes, bytes]) -> list[tuple[bytes, byte
     return [(b"set-cookie", OLD_COOKIE + b"; Path=/; Max-Age=0")] if has_cookie else []
 
 
-def _open_tokens(web: WebSection, journal: Journal) -> Tokens | None:
+def _open_tokens(config: Config, journal: Journal) -> Tokens | None:
+    web = config.web
     if web.tokens is not None:
         if not web.listen.is_loopback and web.certificate is None:
             text = "web tokens are sent unencrypted: set certificate and certificate_key in [web]"
             journal.log(text, "warning")
         return Tokens(web.tokens, lambda text: journal.log(text, "error"))
-    if web.listen.is_loopback and not web.origins:
+    if not web.listen.is_loopback:
+        reason = f"other machines can reach {web.listen.host}"
+    elif web.origins:
+        reason = "`origins` lets other websites in"
+    elif config.security.keys is not None:
+        # The gateway would lend its admin key to every user of this machine.
+        reason = "this cluster has keys"
+    else:
         return None
-    reason = (
-        "`origins` lets other websites in"
-        if web.listen.is_loopback
-        else f"other machines can reach {web.listen.host}"
-    )
     raise ConfigurationError(
         f"{reason}, so the gateway needs tokens: set tokens = "
         '"/etc/raftpi/web-tokens.toml" in [web], and create one: raftpi web-token NAME --admin'

@@ -121,9 +121,7 @@ def test_an_insecure_network_needs_no_keys(ansible: Run, tmp_path: Path) -> None
     assert config.security.keys is None
 
 
-def test_a_dashboard_for_the_network_needs_tokens(
-    ansible: Run, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_dashboard_for_the_network(ansible: Run, tmp_path: Path) -> None:
     wheel = tmp_path / "raftpi-9.9-py3-none-any.whl"
     ZipFile(wheel, "w").close()
     given = {
@@ -132,8 +130,6 @@ def test_a_dashboard_for_the_network_needs_tokens(
         "raftpi_web_listen": "0.0.0.0:8000",
         "raftpi_web_settings": {"certificate": "/etc/raftpi/web.pem"},
     }
-    assert render(ansible, tmp_path, **given) != 0
-    assert "raftpi web-token" in capsys.readouterr().out
     assert render(ansible, tmp_path, **given, raftpi_web_tokens="tokens.toml") == 0
     path = tmp_path / "pi4-raftpi.toml"
     web = load_config(str(path)).web

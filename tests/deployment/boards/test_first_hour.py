@@ -1,7 +1,7 @@
 """A new owner follows HARDWARE_SETUP.md: `make boards` and `make show`, on new virtual boards.
 
-She has OpenSSH's defaults, a key with a passphrase, and sudo with a password. She also
-misspells a value on one board, and pulls the plug.
+She has OpenSSH's defaults, a key with a passphrase, sudo with a password, and Python files on a
+board. She also misspells a value on one board, and pulls the plug.
 """
 
 import re
@@ -26,14 +26,16 @@ from tests.deployment.boards.household import (
     wait_for_leader,
     wait_for_names,
 )
-from tests.deployment.boards.laptop import PASSWORD, USER, Laptop
+from tests.deployment.boards.laptop import HOME, PASSWORD, USER, Laptop
 from tests.deployment.boards.services import GATEWAY, is_active
 from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
-(FIRST_COMMANDS,) = blocks(GUIDE, "sh", "cat ~/.config/raftpi/token")
+(FIRST_COMMANDS,) = blocks(GUIDE, "sh", "raftpi put temperature")
+# SSH, and the ports for peers, clients and the status.
+ENCRYPTED_PORTS = {22, 7101, 7201, 7301}
 HOLD_APT_LOCK = (
     "import fcntl; f = open('/var/lib/dpkg/lock-frontend', 'w'); fcntl.lockf(f, 2); input()"
 )
@@ -55,17 +57,40 @@ def own_files(laptop: Laptop) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in paths}
 
 
+def open_ports(board: Board) -> set[int]:
+    """Return the TCP ports that other computers can reach."""
+    places = [line.split()[3].rpartition(":") for line in board.run("ss", "-Hltn").splitlines()]
+    return {int(port) for host, _, port in places if not host.startswith(("127.", "[::1]"))}
+
+
+def curl(address: str, token: str = "") -> str:
+    """Return the command that prints the status of a request to a gateway."""
+    header = f"-H 'Authorization: Bearer {token}'" if token else ""
+    return f"curl -so /dev/null -w '%{{http_code}}' {header} {address}/client/status"
+
+
+def token_of(laptop: Laptop) -> str:
+    return (laptop.home / ".config/raftpi/token").read_text().strip()
+
+
 def test_two_commands_lead_to_a_failover_on_the_screen(
     bench: Bench, household: Household, laptop: Laptop
 ) -> None:
+    for name in ("datetime", "json", "random", "struct"):
+        BOARDS[1].path(f"{HOME}/{name}.py").write_text(f"raise SystemExit('my own {name}.py')")
     printed = laptop.run(MAKE_BOARDS)
+    assert [open_ports(board) for board in BOARDS] == [ENCRYPTED_PORTS] * len(BOARDS)
+    assert "http://" not in printed
+    assert "Next, type" in printed
     faults = {BOARDS[2]: MISSPELT}
     damage(faults)
     durability.assert_a_cut_changes_no_file(bench, BOARDS)
     durability.boot(BOARDS)
     wait_for_names()
     assert not is_active(BOARDS[2], GATEWAY)
-    assert_all_named(faults, laptop.run("make boards"))
+    repair = laptop.run("make boards")
+    assert_all_named(faults, repair)
+    assert "Next, type" not in repair
     wait_for_leader()
     wait_until(lambda: all(is_active(one, GATEWAY) for one in BOARDS), "the gateways listen", 60)
     assert (printed.count("Enter passphrase"), printed.count("Password for sudo")) == (1, 1)
@@ -75,17 +100,36 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
 
     used = laptop.run(f"cd /\n{FIRST_COMMANDS}")
     assert "committed at index" in used
-    token = used.split()[-1]
+    token = token_of(laptop)
     assert len(printed.splitlines()) - len(re.findall("    (Now|Done): ", printed)) < 50, printed
     assert PASSWORD not in printed
     assert token not in printed
-    (address,) = re.findall(r"Dashboard: (\S+)", printed)
-    assert laptop.run(f"curl -so /dev/null -w '%{{http_code}}' {address}/v1/kv") == "401"
-    assert "items" in laptop.run(f"curl -fsS -H 'Authorization: Bearer {token}' {address}/v1/kv")
+    assert BOARDS[0].run("sh", "-c", curl("127.0.0.1:8000")) == "401"
+    assert BOARDS[0].run("sh", "-c", curl("127.0.0.1:8000", token)) == "200"
     BOARDS[0].run("systemctl", "is-active", "raftpi-backup.timer")
 
     household.pull_a_cable_in_the_show()
     assert "raftpi/" not in laptop.run("~/.local/bin/raftpi list raftpi/ 2>/dev/null")
+
+
+@pytest.mark.soak
+def test_a_gateway_gets_a_first_token_and_is_opened_with_one_line(laptop: Laptop) -> None:
+    laptop.run(MAKE_BOARDS)
+    # 0.9.0 installed `raftpi_web: true` alone like this.
+    inventory, old_token = laptop.clone / "ansible/inventory.yml", token_of(laptop)
+    inventory.write_text(re.sub(".*raftpi_web_tokens.*\n", "", inventory.read_text()))
+    for board in BOARDS:
+        board.run("sed", "-i", "/^tokens = /d", "/etc/raftpi/raftpi.toml")
+    inventory.write_text(inventory.read_text().replace("# raftpi_web_listen", "raftpi_web_listen"))
+
+    plan, _, result = laptop.answer("make boards", "y").partition("[y/N]")
+    assert "Require a token at the gateway of pi11, pi12, pi13" in plan
+    assert result.count("update /etc/raftpi/web-tokens.toml") == 1
+    addresses = re.findall(r"http://\S+", result)
+    assert len(addresses) == len(BOARDS)
+    for address in addresses:
+        statuses = [laptop.run(curl(address, one)) for one in ("", old_token, token_of(laptop))]
+        assert statuses == ["401", "401", "200"]
 
 
 @pytest.mark.soak

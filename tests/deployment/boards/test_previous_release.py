@@ -15,6 +15,7 @@ from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.deployment import Deployment
 from tests.deployment.boards.owner import Owner
+from tests.deployment.boards.test_gateway import request
 from tests.integration.compatibility.versions import RELEASES
 from tests.support.waiting import wait_until
 
@@ -62,6 +63,13 @@ def versions(owner: Owner) -> list[str]:
     return [node["version"] for node in sorted(status["nodes"], key=lambda node: node["id"])]
 
 
+def check_gateways(owner: Owner) -> None:
+    """The inventory has opened them, so other computers reach them with the same token."""
+    for number in owner.addresses:
+        answers = [request(owner.cluster, number, "/client/status", role=r) for r in ("read", "")]
+        assert [status for status, _ in answers] == [200, 401]
+
+
 def doctor(owner: Owner, number: int) -> str:
     return owner.cluster.board(number).attempt("/usr/local/bin/raftpi", "doctor", "--json").stdout
 
@@ -89,11 +97,13 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         owner.play("upgrade.yml", "--limit", "pi1")
         owner.check_use()
         assert versions(owner) == [new, old, old]
+        check_gateways(owner)
         assert f"some run raftpi {old}" in doctor(owner, 1)
         assert f"some run raftpi {new}" in doctor(owner, 2)
 
         owner.play("upgrade.yml")
         assert versions(owner) == [new] * 3
+        check_gateways(owner)
         assert "some run raftpi" not in doctor(owner, 1)
         assert stored() == before
         owner.check_use()
@@ -103,6 +113,7 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
 
         owner.play("upgrade.yml", "-e", f"raftpi_wheel={owner.old_wheel}")
         assert versions(owner) == [old] * 3
+        check_gateways(owner)
         assert stored() == before
         owner.check_use()
         writing.wait_for_progress()

@@ -1,5 +1,6 @@
 """Whole runs of `make boards`, with a cluster that takes the clients of the inventory."""
 
+import sys
 from contextlib import ExitStack
 from dataclasses import replace
 
@@ -10,6 +11,8 @@ from installer import credentials, next_steps, paths, request
 from installer.apply import apply
 from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
+from raftpi.errors import UsageError
+from raftpi.web.tokens import Tokens
 from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
 
 RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
@@ -18,7 +21,7 @@ RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 class FakeAnsible:
     def __init__(self, off=""):
         self.off, self.clients, self.inventories, self.calls = off, [LAPTOP], (), []
-        self.survey = {}
+        self.survey, self.has_gateway = {}, False
 
     def group(self):
         return yaml.load(self.inventories[0].read_text(), yaml.BaseLoader)["raftpi"]
@@ -35,9 +38,14 @@ class FakeAnsible:
     def describe(self, boards, with_verdict=False):
         self.calls.append("verdict" if with_verdict else "describe")
         texts, wanted = {"trusted.toml": str(self.clients)}, {"clients": self.wanted_clients()}
+        if self.has_gateway:
+            path = self.group().get("vars", {}).get("raftpi_web_tokens", "")
+            wanted |= {"tokens_path": path, "lacks_tokens": not path}
         states = three(
             clients=self.clients, record=RECORD, texts=texts, wanted=wanted, **self.survey
         )
+        for one in states if self.has_gateway else []:
+            one.survey["settings"]["web"] = {"listen": "127.0.0.1:8000"}
         return [one for one in states if one.board in boards]
 
     def preview(self, _hosts):
@@ -103,3 +111,47 @@ def test_only_a_new_cluster_gets_commands_to_try(monkeypatch, capsys, is_new):
     ansible.survey = {"has_data": not is_new}
     ansible.make_boards()
     assert ("raftpi put temperature" in capsys.readouterr().out) == is_new
+
+
+@pytest.fixture
+def without_tokens(monkeypatch, capsys):
+    """Return a cluster of 0.9.0 whose inventory has only `raftpi_web: true`."""
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
+    ansible = FakeAnsible()
+    ansible.make_boards("pi1.local YES=1")
+    ansible.has_gateway = True
+    capsys.readouterr()
+    return ansible
+
+
+def test_a_gateway_without_tokens_gets_the_first_one(without_tokens, home, capsys):
+    (home / "web-tokens.toml").write_text("# of another cluster")
+    assert without_tokens.make_boards()
+    assert without_tokens.group()["vars"]["raftpi_web_tokens"] == "web-tokens-2.toml"
+    secret = credentials.token_path().read_bytes().strip()
+    assert Tokens(home / "web-tokens-2.toml", pytest.fail).holder(secret).role == "admin"
+    printed = capsys.readouterr().out
+    assert "Require a token at the gateway of pi1, pi2, pi3" in printed
+    assert "run `make show`" in printed
+    assert "http://" not in printed
+    without_tokens.make_boards()
+    assert credentials.token_path().read_bytes().strip() == secret
+
+
+def test_the_plan_names_the_first_token_before_any_change(without_tokens, monkeypatch, capsys):
+    before = paths.INVENTORY.read_text()
+    monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
+    monkeypatch.setattr("builtins.input", lambda _: "n")
+    with pytest.raises(UsageError, match="No board was changed"):
+        without_tokens.make_boards()
+    assert "Add to the inventory: raftpi_web_tokens: web-tokens.toml" in capsys.readouterr().out
+    assert "site" not in without_tokens.calls
+    assert (paths.INVENTORY.read_text(), credentials.token_path().exists()) == (before, False)
+
+
+def test_an_empty_token_file_name_is_not_overridden(without_tokens):
+    before = paths.INVENTORY.read_text() + '    raftpi_web_tokens: ""\n'
+    paths.INVENTORY.write_text(before)
+    with pytest.raises(UsageError, match="Delete that line"):
+        without_tokens.make_boards()
+    assert (paths.INVENTORY.read_text(), credentials.token_path().exists()) == (before, False)

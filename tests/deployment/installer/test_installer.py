@@ -60,6 +60,19 @@ def test_the_fastest_model_leads_and_one_board_decides_for_wifi():
     assert "raftpi_lamp:" not in text
 
 
+def test_a_new_inventory_opens_the_gateway_only_in_a_comment():
+    def listen(text):
+        return yaml.safe_load(text)["raftpi"]["vars"].get("raftpi_web_listen")
+
+    hosts = inventory.first_hosts([board("pi1.local"), board("pi2.local")])
+    text = inventory.text(hosts, [], "tokens")
+    assert listen(text) is None
+    assert listen(text.replace("# raftpi_web_listen", "raftpi_web_listen")) == "0.0.0.0:8000"
+    from_boards = {name: one | {"raftpi_web_listen": "0.0.0.0:80"} for name, one in hosts.items()}
+    rebuilt = inventory.text(from_boards, [], "tokens")
+    assert (listen(rebuilt), rebuilt.count("raftpi_web_listen")) == ("0.0.0.0:80", 1)
+
+
 def test_equal_boards_with_addresses_and_different_users():
     hosts = inventory.first_hosts([board("192.0.2.1"), board("192.0.2.2", user="no")])
     text = inventory.text(hosts, [], "tokens")

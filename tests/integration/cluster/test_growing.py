@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import subprocess
 import sys
 import threading
@@ -15,6 +16,7 @@ import pytest
 from raftpi.client import AsyncClient, Client
 from raftpi.errors import RaftpiError
 from raftpi.transport.keys import format_trust, write_key
+from raftpi.web.tokens import add_token
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.support.waiting import wait_until
@@ -184,9 +186,11 @@ def test_a_running_gateway_follows_the_members(cluster):
     home, listen = cluster.home(1), f"127.0.0.1:{cluster.base_port + 210}"
     write_key(home / "client.key", cluster.clients["anna"])
     command = [sys.executable, "-m", "raftpi", "web", "--config", home / "raftpi.toml"]
+    headers = {"Authorization": f"Bearer {add_token(home / 'tokens.toml', 'anna', 'admin')}"}
+    environment = os.environ | {"RAFTPI_WEB_TOKENS": str(home / "tokens.toml")}
 
     def fetch(path, **request):
-        asked = urllib.request.Request(f"http://{listen}{path}", **request)
+        asked = urllib.request.Request(f"http://{listen}{path}", headers=headers, **request)
         with urllib.request.urlopen(asked, timeout=30) as answer:
             return answer.read()
 
@@ -199,7 +203,7 @@ def test_a_running_gateway_follows_the_members(cluster):
 
         wait_until(is_shown, f"the gateway shows {online}")
 
-    with subprocess.Popen([*command, "--listen", listen]) as gateway:
+    with subprocess.Popen([*command, "--listen", listen], env=environment) as gateway:
         try:
             shows(True)
             grow(cluster, 2, 3)

@@ -1,10 +1,13 @@
 """The programs that come with raftpi, when their cluster is replaced or another one is near."""
 
 import json
+import os
 import threading
 import urllib.request
 from contextlib import suppress
+from hashlib import sha256
 from http.client import HTTPException
+from unittest.mock import patch
 from urllib.error import HTTPError
 
 import pytest
@@ -21,6 +24,8 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.soak
 # Which node answers first is a matter of chance.
 TRY_COUNT = 4
+TOKEN = "the-token-of-bob"
+HEADERS = {"Authorization": f"Bearer {TOKEN}"}
 # The process of `raftpi one-board`, for an entry that needs neither systemd nor an interface.
 HOLDER = """
 import sys
@@ -41,7 +46,9 @@ def raftpi(house, command, *words):
 def ask(url):
     """Return the status, the revision and the body."""
     try:
-        answer = urllib.request.urlopen(url, timeout=2 * LIMIT_S)
+        answer = urllib.request.urlopen(
+            urllib.request.Request(url, headers=HEADERS), timeout=2 * LIMIT_S
+        )
     except HTTPError as error:
         answer = error
     with answer:
@@ -65,7 +72,7 @@ class Stream(Follower):
     """`seen` has the names and the data of the events. It never connects again."""
 
     def follow(self):
-        with urllib.request.urlopen(self.url) as lines:
+        with urllib.request.urlopen(urllib.request.Request(self.url, headers=HEADERS)) as lines:
             for line in lines:
                 field, _, text = line.decode().strip().partition(": ")
                 if field == "event":
@@ -111,11 +118,15 @@ class Gateway:
         key = site.home(1) / "client.key"
         replace_key(key, site.clients["bob"])
         give_trust(site.trust(), key)
+        tokens, digest = key.with_name("tokens.toml"), sha256(TOKEN.encode()).hexdigest()
+        tokens.write_text(f'[[token]]\nname = "bob"\nrole = "admin"\nsha256 = "{digest}"\n')
+        tokens.chmod(0o600)
         address = f"127.0.0.1:{free_port()}"
         self.url = f"http://{address}"
-        self.running = house.start(
-            "-m", "raftpi", "web", "--config", site.config(1), "--listen", address
-        )
+        with patch.dict(os.environ, RAFTPI_WEB_TOKENS=str(tokens)):
+            self.running = house.start(
+                "-m", "raftpi", "web", "--config", site.config(1), "--listen", address
+            )
 
         def listens():
             with suppress(OSError):
@@ -143,7 +154,7 @@ class Gateway:
         wait_until(shows_the_locks, "the dashboard has the locks", LIMIT_S)
         assert ask(f"{self.url}/v1/kv/home/site")[2] == keys["home/site"]
         assert ask(f"{self.url}/healthz")[0] == 200
-        wait_until_online(self.url)
+        wait_until_online(self.url, **HEADERS)
         wait_until(lambda: ask(f"{self.url}/healthz/cluster")[0] == 200, "it is healthy", LIMIT_S)
 
 

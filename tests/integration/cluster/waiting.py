@@ -36,11 +36,12 @@ def wait_for_standing(cluster: LocalCluster, node_id: int, standing: str) -> Nod
     return found[0]
 
 
-def wait_until_online(url: str) -> None:
+def wait_until_online(url: str, **headers: str) -> None:
     """Wait until the gateway at `url` has the status of every node. It listens before that."""
 
     def are_online() -> bool:
-        with urllib.request.urlopen(f"{url}/client/status", timeout=30) as answer:
+        request = urllib.request.Request(f"{url}/client/status", headers=headers)
+        with urllib.request.urlopen(request, timeout=30) as answer:
             return all(node["online"] for node in json.load(answer)["nodes"])
 
     wait_until(are_online, f"all nodes are online at {url}")

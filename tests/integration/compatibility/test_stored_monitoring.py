@@ -1,6 +1,7 @@
 """What releases stored about addresses, leases, damage, crashes and messages still takes effect."""
 
 import json
+import os
 import re
 import shutil
 import threading
@@ -103,14 +104,17 @@ def addresses_ages_and_damage() -> None:
     for node_id in (1, 2, 3):
         use_keys_and_host_names(node_id)
     daemons = [start("node", *own(node_id)) for node_id in (1, 2, 3)]
-    start("web", *own(2))
+    # That release ran the gateway of a cluster with keys without tokens. This is the upgrade step.
+    tokens = Path("tokens.toml").absolute()
+    bearer = {"Authorization": f"Bearer {command('web-token', 'monitor', '--file', tokens)}"}
+    start("web", *own(2), env=os.environ | {"RAFTPI_WEB_TOKENS": str(tokens)})
 
     def monitor() -> dict:
-        with opened("GET", "/healthz/cluster", at=gateway) as response:
+        with opened("GET", "/healthz/cluster", at=gateway, **bearer) as response:
             return json.load(response)
 
     def is_damage_in_metrics() -> bool:
-        metrics = text_of("GET", "/metrics", at=gateway)
+        metrics = text_of("GET", "/metrics", at=gateway, **bearer)
         return any(map(float, re.findall(r"(?m)^raftpi_scrub_unacknowledged (\S+)$", metrics)))
 
     soon(lambda: problems_in(verdict(*own(1))), {"disk_damage:pi2"})  # from disk-damage

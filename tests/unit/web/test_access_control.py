@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -54,6 +55,21 @@ def test_a_gateway_that_others_can_reach_needs_tokens(application: RecordingAppl
         AccessControl(
             application, gateway_config("0.0.0.0:8000", Path("/nowhere")), silent_journal()
         )
+
+
+def test_a_cluster_with_keys_needs_tokens_on_loopback_too(
+    application: RecordingApplication, tmp_path: Path
+) -> None:
+    def with_keys(tokens: Path | None) -> AccessControl:
+        config = gateway_config(tokens=tokens)
+        security = replace(config.security, keys=tmp_path, trusted=tmp_path / "trusted.toml")
+        return AccessControl(application, replace(config, security=security), silent_journal())
+
+    with pytest.raises(ConfigurationError, match=r"this cluster has keys.*raftpi web-token"):
+        with_keys(None)
+    add_token(tmp_path / "tokens.toml", "anna", "admin")
+    assert ask(with_keys(tmp_path / "tokens.toml"), "GET", "/v1/kv/a", headers=HERE).status == 401
+    assert application.requests == []
 
 
 @pytest.mark.parametrize("path", ["/static", "/v1/kv/a", "/metrics", "/openapi.json", "/nothing"])
