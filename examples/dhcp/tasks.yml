@@ -7,10 +7,14 @@
     fail_msg: Add the name `dnsmasq`, with an address, to raftpi_one_board, or delete this recipe in your tasks
     quiet: true
 
+- name: Update the package lists, even if one source fails
+  ansible.builtin.apt: {cache_valid_time: 86400}
+  changed_when: false
+  failed_when: false
+
 - name: Install dnsmasq
   ansible.builtin.apt:
     name: [dnsmasq, bind9-dnsutils]
-    cache_valid_time: 86400
 
 - name: Install the scripts that store the leases
   ansible.builtin.copy:

@@ -1,10 +1,14 @@
 ---
 # Installs the bridge on every board. `bridge_settings` has the settings of raftpi-mqtt.toml.
 # See docs/SERVICES.md#set-points-for-the-broker.
+- name: Update the package lists, even if one source fails
+  ansible.builtin.apt: {cache_valid_time: 86400}
+  changed_when: false
+  failed_when: false
+
 - name: Install the MQTT library
   ansible.builtin.apt:
     name: python3-paho-mqtt
-    cache_valid_time: 86400
 
 - name: Install the bridge
   ansible.builtin.copy:
