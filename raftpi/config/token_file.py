@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -10,7 +11,7 @@ from typing import Any
 from raftpi.config.schema import NAME_PATTERN
 from raftpi.errors import KeyProblem, UsageError
 from raftpi.formats.toml_file import TOML_ENCODING
-from raftpi.formats.toml_tables import find_tables, parse_document, suggestion
+from raftpi.formats.toml_tables import deleted_entries, find_tables, parse_document, suggestion
 from raftpi.rights import Rights, rights_from
 from raftpi.system.file_changes import FileChanges, is_deleted
 from raftpi.system.paths import quoted
@@ -47,13 +48,15 @@ class Token:
 class TokenFile:
     """The `tokens` of a file that may change, as of the last `refresh`.
 
-    An invalid or unreadable file keeps its last valid tokens, and a deleted one has none. Then
-    `problem` says why, and `report` gets that text once.
+    An invalid file keeps those of its last valid tokens whose hash is still in its text. An
+    unreadable file changes nothing, and a deleted one has no tokens. Then `problem` says why, and
+    `report` gets that text once.
     """
 
     def __init__(self, path: Path, report: Callable[[str], None]) -> None:
         self.tokens: tuple[Token, ...] = ()
         self.problem = ""
+        self._last_valid = self.tokens
         self._path, self._report = path, report
         self._changes = FileChanges(path)
         self._was_read = False
@@ -65,15 +68,23 @@ class TokenFile:
         self._was_read, reported = True, self.problem
         try:
             self.tokens, self.problem = read_tokens(self._path), ""
+            self._last_valid = self.tokens
         except KeyProblem as error:
             self._changes.failed(error)
             if is_deleted(error):
-                self.tokens, self.problem = (), f"no web token is valid: {error}"
+                self.tokens = self._last_valid = ()
+                self.problem = f"no web token is valid: {error}"
             else:
-                self.problem = f"the old web tokens stay valid: {error}"
+                self._drop_deleted()
+                self.problem = f"only the old web tokens that the file still has are valid: {error}"
             if self.problem != reported:
                 self._report(self.problem)
         return True
+
+    def _drop_deleted(self) -> None:
+        with suppress(OSError):
+            deleted = deleted_entries(self._path, (one.sha256 for one in self._last_valid))
+            self.tokens = tuple(one for one in self._last_valid if one.sha256 not in deleted)
 
 
 def read_tokens(path: Path) -> tuple[Token, ...]:

@@ -36,6 +36,11 @@ class GatewayTokens:
             )
         return {TOKENS: INVALID if self._file.problem else self._digest}
 
+    def labels(self) -> dict[str, str]:
+        """Return how messages name the tokens, by hash."""
+        tokens = () if self._file is None else self._file.tokens
+        return {one.sha256: f"the token {one.name}" for one in tokens}
+
     def _use(self, path: Path | None) -> None:
         self._file = None if path is None else TokenFile(path, self._report)
         self._digest = INVALID

@@ -2,7 +2,8 @@
 
 import re
 import tomllib
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from pathlib import Path
 from typing import Any
 
 from raftpi.errors import KeyProblem
@@ -35,6 +36,16 @@ def find_tables(
         (f"{places[at] if places else source}: [[{name}]] number {at + 1}", table)
         for at, table in enumerate(tables)
     ]
+
+
+def deleted_entries(path: Path, entries: Iterable[str]) -> set[str]:
+    """Return the public keys or hashes that an invalid file no longer has. Raises OSError.
+
+    A line that is only a comment does not count. The file may be in UTF-16 too.
+    """
+    text = path.read_bytes().replace(b"\0", b"").decode("ascii", "ignore")
+    text = re.sub(r"(?m)^[ \t]*#.*", "", text)
+    return {entry for entry in entries if entry not in text}
 
 
 def suggestion(name: str, known: Collection[str], form: str = "{}") -> str:

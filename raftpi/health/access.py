@@ -8,10 +8,16 @@ from raftpi.status import NodeStatus
 
 # The entries of `NodeStatus.access`, and what stands there instead of the digest of a valid file.
 KEYS, RIGHTS, TOKENS = "keys", "rights", "tokens"
+REMOVALS = "removals"  # it has no digest, and is there only while it is invalid
 INVALID = "invalid"
 RELOAD = "sudo systemctl reload raftpi"
-_FILES = {KEYS: "trusted.toml", RIGHTS: "rights.toml", TOKENS: "token file"}
-_PROBLEM_KINDS = {KEYS: Kind.KEYS, RIGHTS: Kind.RIGHTS, TOKENS: Kind.TOKENS}
+_FILES = {
+    KEYS: "trusted.toml",
+    RIGHTS: "rights.toml",
+    TOKENS: "token file",
+    REMOVALS: "removed.txt",
+}
+_PROBLEM_KINDS = {KEYS: Kind.KEYS, RIGHTS: Kind.RIGHTS, TOKENS: Kind.TOKENS, REMOVALS: Kind.KEYS}
 
 
 class AccessProblem(NamedTuple):

@@ -34,6 +34,7 @@ PREPARED = ".new-cluster"
 # These belong to the board, not to the replica: see `daemon/listeners.py`.
 LIMITED_KEYS = "limited-keys"
 KNOWN_ADDRESSES = "known-addresses"
+HEARD_REMOVALS = "heard-removals"
 # This belongs to the disk: see `system/damage_record.py`.
 DAMAGE_RECORD = "disk-damage"
 # See `daemon/crash_count.py`.
@@ -54,7 +55,8 @@ class DataDirectory:
         self.new_identity_path = f"{path}/identity{suffix}.new"
         self.ages_path = f"{path}/lease-ages"
         self.identity_backup_path = f"{path}/before-repair-identity"
-        staying = (_LOST_AND_FOUND, LIMITED_KEYS, KNOWN_ADDRESSES, DAMAGE_RECORD, START_COUNT)
+        of_board = (LIMITED_KEYS, KNOWN_ADDRESSES, HEARD_REMOVALS)
+        staying = (_LOST_AND_FOUND, *of_board, DAMAGE_RECORD, START_COUNT)
         self._staying = (self.lock_path, *(f"{path}/{name}" for name in staying))
         self._disk = disk
 

@@ -28,6 +28,7 @@ from urllib.parse import urlsplit
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from raftpi.config.file import Config
+from raftpi.config.removed_file import RemovedTokens
 from raftpi.errors import ConfigurationError
 from raftpi.formats.endpoint import parse_endpoint
 from raftpi.rights import refused_by
@@ -386,7 +387,13 @@ def _open_tokens(config: Config, journal: Journal) -> Tokens | None:
         if not web.listen.is_loopback and web.certificate is None:
             text = "web tokens are sent unencrypted: set certificate and certificate_key in [web]"
             journal.log(text, "warning")
-        return Tokens(web.tokens, lambda text: journal.log(text, "error"))
+        node, security = config.node, config.security
+        removed = (
+            ()
+            if security.keys is None
+            else RemovedTokens(trusted=security.trusted, runtime=node.runtime, data=node.data)
+        )
+        return Tokens(web.tokens, lambda text: journal.log(text, "error"), removed)
     if not web.listen.is_loopback:
         reason = f"other machines can reach {web.listen.host}"
     elif web.origins:

@@ -151,9 +151,7 @@ def add_web_token(commands: Commands) -> None:
             "('*': all); may be repeated",
         )
     token.add_argument("--list", action="store_true", help="show who has which rights")
-    token.add_argument(
-        "--remove", action="store_true", help="delete the user's token; takes effect at once"
-    )
+    token.add_argument("--remove", action="store_true", help="delete the user's token")
     where = token.add_alternatives()
     add_board_config(where)
     where.add_argument(

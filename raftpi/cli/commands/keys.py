@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import columns, print_json, print_line, print_note
+from raftpi.config.removed_file import append_removed, removed_path
 from raftpi.errors import ConfigurationError, KeyProblem, UsageError
 from raftpi.transport.keys import (
     TRUST_NAME,
@@ -243,38 +244,55 @@ def web_token(arguments: "Namespace") -> int:
         raise UsageError("NAME is missing; to see all tokens, use --list")
     elif problem := name_problem(name):
         raise UsageError(f"the name {problem}, not {name!r}")
-    path = Path(arguments.file) if arguments.file else _configured_path(arguments.config)
+    path, removed = (
+        (Path(arguments.file), None) if arguments.file else _configured_paths(arguments.config)
+    )
     if arguments.list:
         _list_tokens(path, as_json=arguments.json)
         return 0
+    earlier = find_token(path, name)
+    if earlier is not None and removed is not None:
+        # First, so that an interruption cannot leave the token valid on the other boards.
+        append_removed(removed, earlier.sha256)
     if arguments.remove:
         remove_token(path, name)
         print_note(f"the token of {name} was deleted from {path}")
-        _note_one_board(arguments.file)
+        _note_still_accepted(f"the token {name}", is_told=removed is not None)
         return 0
     role = ADMIN if arguments.admin else LIMITED if read or write else READ
-    earlier = find_token(path, name) if role == READ else None
-    if earlier is not None and earlier.role == LIMITED:
+    if role == READ and earlier is not None and earlier.role == LIMITED:
         role, read, write = LIMITED, earlier.read, earlier.write
     secret = add_token(path, name, role, read, write)
-    if earlier is not None and earlier.role == ADMIN:
+    if role == READ and earlier is not None and earlier.role == ADMIN:
         print_note(f"{name} is no longer an admin; to keep that role, repeat this with --admin")
     _note_one_board(arguments.file)
     _note_commas("--read", arguments.read)
     _note_commas("--write", arguments.write)
     if arguments.json:
         print_json({**_token_document(name, role, read, write), "token": secret, "path": str(path)})
-        return 0
-    permission = _permission(role, read, write)
-    print_note(f"this token allows {name} to {permission}; it is not shown again ({path})")
-    print_line(secret)
+    else:
+        permission = _permission(role, read, write)
+        print_note(f"this token allows {name} to {permission}; it is not shown again ({path})")
+        print_line(secret)
+    if earlier is not None:
+        _note_still_accepted(f"the old token {name}", is_told=removed is not None)
     return 0
+
+
+def _note_still_accepted(label: str, *, is_told: bool) -> None:
+    """Say where a deleted token works. `is_told`: the daemon tells the other boards of it."""
+    where = (
+        "only on boards that have not heard from this board's daemon since"
+        if is_told
+        else "on boards with an older copy of this file, until you run `make boards` or copy it"
+    )
+    print_note(f"Still accepted: {label}, {where}")
 
 
 def _note_one_board(file: str | None) -> None:
     if not file:
         print_note(
-            "this changes only this board, and the playbook undoes it. For all boards, use --file "
+            "the new token works only on this board. For all boards, use --file "
             "with the file that raftpi_web_tokens names in the inventory, and run `make boards`"
         )
 
@@ -321,13 +339,15 @@ def _permission(role: str, read: Sequence[str], write: Sequence[str]) -> str:
     return " and ".join(parts) or "see only the status"
 
 
-def _configured_path(config: str) -> Path:
+def _configured_paths(config: str) -> tuple[Path, Path | None]:
+    """Return the token file of a board, and its removed.txt if its node has keys."""
     from raftpi.config.file import load_config
 
-    path = load_config(config).web.tokens
+    loaded = load_config(config)
+    path = loaded.web.tokens
     if path is None:
         raise ConfigurationError(
             f"{config} names no token file: add "
             'tokens = "/etc/raftpi/web-tokens.toml" to [web], or use --file FILE'
         )
-    return path
+    return path, None if loaded.security.keys is None else removed_path(loaded.security.trusted)

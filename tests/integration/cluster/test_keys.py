@@ -307,7 +307,8 @@ def test_a_configuration_with_a_mistake_changes_nothing(guarded: GuardedCluster)
 def test_unreadable_trusted_keys_do_not_replace_the_current_ones(guarded: GuardedCluster) -> None:
     with Client(key=guarded.key_file("anna"), timeout_s=20) as anna:
         anna.put("heating", "on")
-        (guarded.home(1) / "trusted.toml").write_text("nonsense")
+        path = guarded.home(1) / "trusted.toml"
+        path.write_text(path.read_text() + "nonsense")
         guarded.reload(1)
         wait_until(lambda: "keeps the current keys" in guarded.log(1), "the reload is refused")
         anna.put("heating", "off")

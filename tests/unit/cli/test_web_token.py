@@ -48,10 +48,39 @@ def test_the_token_file_comes_from_the_configuration(run: Run, path: Path, tmp_p
     assert "tokens = " in err
     config.write_text(text.format(f"[web]\ntokens = '{path}'"))
     code, _, err = run("web-token", "anna", "--config", str(config))
-    assert code == 0 and "only this board" in err
+    assert code == 0 and "only on this board" in err and "Still accepted" not in err
     assert read_tokens(path)[0].name == "anna"
-    assert "only this board" in run("web-token", "anna", "--remove", "--config", str(config))[2]
-    assert "only this board" not in run("web-token", "anna", "--file", str(path))[2]
+    assert "only on this board" not in run("web-token", "anna", "--file", str(path))[2]
+    # Without keys, the nodes tell each other nothing.
+    assert "older copy" in run("web-token", "anna", "--remove", "--config", str(config))[2]
+
+
+@pytest.mark.parametrize(("words", "label"), [(["--remove"], "the"), ([], "the old")])
+def test_the_last_line_names_a_token_that_boards_still_have(run, path, words, label) -> None:
+    run("web-token", "guest", "--file", str(path))
+    last = run("web-token", "guest", *words, "--file", str(path))[2].splitlines()[-1]
+    assert last.startswith(f"raftpi: Still accepted: {label} token guest, on boards with an older")
+    assert "make boards" in last
+    assert list(path.parent.glob("removed.txt")) == []
+
+
+def test_a_board_lists_the_tokens_that_it_removes_or_renews(run, path, tmp_path) -> None:
+    config = tmp_path / "raftpi.toml"
+    config.write_text(
+        f"[node]\nid = 1\n[web]\ntokens = '{path}'\n"
+        f"[security]\nkeys = '{tmp_path}'\ntrusted = '{tmp_path}/trusted.toml'\n"
+        "[[member]]\nid = 1\nname = 'pi1'\npeer = 'tcp://127.0.0.1:1'\n"
+        "client = 'tcp://127.0.0.1:2'\nstatus = 'tcp://127.0.0.1:3'\n"
+    )
+    hashes = []
+    for _ in range(2):
+        run("web-token", "guest", "--config", str(config))
+        hashes.append(read_tokens(path)[0].sha256)
+    code, _, err = run("web-token", "guest", "--remove", "--config", str(config))
+    assert code == 0
+    assert "Still accepted: the token guest, only on boards that have not heard" in err
+    assert run("web-token", "guest", "--remove", "--config", str(config))[0] == 16
+    assert (tmp_path / "removed.txt").read_text().splitlines() == hashes
 
 
 def test_an_invalid_user_name_is_a_usage_error(run: Run, path: Path) -> None:

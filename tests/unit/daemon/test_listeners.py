@@ -8,6 +8,7 @@ import pytest
 import zmq
 
 from raftpi.config.file import Config, check_text
+from raftpi.config.removed_file import removal_digest
 from raftpi.daemon import listeners
 from raftpi.daemon.listeners import (
     Keyring,
@@ -158,13 +159,17 @@ class KeyFiles:
         self.directory, self.own, self.public = directory, own, make_key_pair().public
 
     def write(self, trusted: str, rights: str) -> None:
-        """Each file is "with" or "without" the key, or "broken"; rights.toml also "deleted"."""
+        """Each file is "with" or "without" the key, or "broken" with it, or a "slip" without it.
+
+        rights.toml may also be "deleted".
+        """
         table = f'\n[[client]]\nname = "attic"\npublic = "{self.public}"\n'
+        invalid = {"broken": table + "[", "slip": "[[client]]\n"}
         trust_in(self.directory, {1: self.own.public})
         with (self.directory / "t.toml").open("a") as file:
-            file.write({"with": table + 'role = "admin"', "without": "", "broken": "["}[trusted])
+            file.write((invalid | {"with": table + 'role = "admin"'}).get(trusted, ""))
         path = self.directory / "rights.toml"
-        path.write_text({"with": table + 'read = ["a"]', "broken": "["}.get(rights, ""))
+        path.write_text((invalid | {"with": table + 'read = ["a"]'}).get(rights, ""))
         if rights == "deleted":
             path.unlink()
 
@@ -195,6 +200,46 @@ def test_no_reload_gives_a_key_more_than_its_rights(
     files.write(*after)
     with pytest.raises(KeyProblem, match="not valid TOML") if "broken" in after else nullcontext():
         keyring.reload()
+    assert files.access(keyring) == access
+
+
+@pytest.mark.parametrize(
+    ("valid", "slip", "typo", "access"),
+    [
+        (("with", "without"), ("slip", "without"), ("broken", "without"), "admin:attic"),
+        (("without", "with"), ("without", "slip"), ("without", "broken"), "read 'a'"),
+        (("with", "with"), ("with", "slip"), ("with", "broken"), "read 'a'"),
+    ],
+)
+def test_an_invalid_file_keeps_only_the_keys_in_its_text(tmp_path, own, valid, slip, typo, access):
+    files = KeyFiles(tmp_path, own)
+    files.write(*valid)
+    keyring = Keyring(config_in(tmp_path), tmp_path)
+    for content, expected in (typo, access), (slip, "no rights"), (typo, access):
+        files.write(*content)
+        with pytest.raises(KeyProblem):
+            keyring.reload()
+        assert files.access(keyring) == expected
+        assert keyring.credentials.trust.node_keys(1) == (own.public,)
+
+
+@pytest.mark.parametrize(
+    ("content", "access"),
+    [(("with", "without"), "admin:attic"), (("with", "with"), "read 'a'")],
+)
+def test_a_removed_key_has_no_access_until_it_is_given_back(tmp_path, own, content, access):
+    files = KeyFiles(tmp_path, own)
+    files.write(*content)
+    keyring = Keyring(config_in(tmp_path), tmp_path)
+    keyring.refuse(frozenset(map(removal_digest, [files.public, own.public])))
+    assert files.access(keyring) == "no rights"
+    assert keyring.credentials.trust.node_keys(1) == (own.public,)
+    keyring.reload()
+    assert files.access(keyring) == "no rights"
+    files.write("broken", content[1])
+    with pytest.raises(KeyProblem):
+        keyring.reload()
+    keyring.refuse(frozenset())
     assert files.access(keyring) == access
 
 

@@ -1,6 +1,7 @@
 """The token file: it stores hashes, and changes apply at once."""
 
 import asyncio
+import re
 from pathlib import Path
 from unittest.mock import patch
 
@@ -68,15 +69,32 @@ def test_a_revoked_token_is_invalid_at_once(path: Path) -> None:
         remove_token(path, "anna")
 
 
-def test_if_the_file_becomes_invalid_the_old_tokens_stay_valid(path: Path) -> None:
+def test_if_the_file_becomes_invalid_its_old_tokens_stay_valid(path: Path) -> None:
     reports: list[str] = []
     secret = add_token(path, "anna", "admin")
     tokens = Tokens(path, reports.append)
-    path.write_text("[[token")
+    path.write_text(path.read_text() + "[[token")
     assert tokens.holder(secret.encode())
     assert tokens.holder(secret.encode())
     assert len(reports) == 1
-    assert reports[0].startswith(f"the old web tokens stay valid: {path} is not valid TOML")
+    assert reports[0].startswith("only the old web tokens that the file still has are valid: ")
+    assert f"{path} is not valid TOML" in reports[0]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+@pytest.mark.parametrize("replacement", ["", r"  # \g<0>"], ids=["deleted", "comment"])
+def test_a_slip_keeps_no_deleted_token_valid(path: Path, encoding: str, replacement: str) -> None:
+    anna, guest = (add_token(path, name, "admin").encode() for name in ("anna", "guest"))
+    tokens = Tokens(path, [].append)
+    kept, header, table = path.read_text().rpartition("[[token]]\n")
+    path.write_text("[")  # an editor has only begun to write
+    assert tokens.holder(anna) is None
+    path.write_text(kept + header + re.sub(".+", replacement, table), encoding=encoding)
+    assert tokens.holder(guest) is None
+    assert tokens.holder(anna).name == "anna"
+    with patch.object(Path, "open", side_effect=OSError(24, "Too many open files")):
+        path.touch()
+        assert tokens.holder(guest) is None
 
 
 def test_any_prefix_is_stored_as_it_is(path: Path) -> None:
@@ -149,14 +167,15 @@ def test_a_repaired_file_is_read_again(path: Path, fault: str) -> None:
     remove_token(path, "guest")
     if fault == "mode":
         path.chmod(0o664)
-        assert tokens.holder(secret)
+        assert tokens.holder(secret) is None
+        assert tokens.problem
         path.chmod(0o640)
     else:
         with patch.object(Path, "open", side_effect=OSError(24, "Too many open files")):
             assert tokens.holder(secret)
             assert tokens.holder(secret)
     assert tokens.holder(secret) is None
-    assert len(reports) == 1
+    assert (len(reports), tokens.problem) == (1, "")
 
 
 def test_a_deleted_file_grants_nothing(tmp_path: Path) -> None:
