@@ -1,6 +1,7 @@
 """The steps of `make boards`. Each can be repeated, so that an interrupted run can be too."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
 from installer import (
@@ -21,9 +22,10 @@ from installer import (
     yaml_text,
 )
 from installer.board import Board
-from installer.playbooks import WITHOUT_VERDICT
+from installer.playbooks import WITHOUT_VERDICT, FullCards
 from installer.session import Session
 from installer.state import State, Table
+from raftpi.errors import UsageError
 
 IF_LOST = """\
 If a board is lost for good, write its SD card again. Or run this, and delete it in the inventory:
@@ -33,13 +35,34 @@ If a board is lost for good, write its SD card again. Or run this, and delete it
 def apply(session: Session) -> bool:
     """Make the boards as the owner wants them. Return whether the plan is complete."""
     try:
-        is_complete = _apply(session)
+        is_complete = _apply_despite_full_cards(session)
     except BaseException:
         # The next run finds the new key in the inventory, and so gives no advice.
         if session.advice:
             print(f"\n{session.advice}")
         raise
     return is_complete and (not session.slips or session.request.is_forced)
+
+
+def _apply_despite_full_cards(session: Session) -> bool:
+    """If an SD card is full, at least take access away on the other boards. They tell that one."""
+    try:
+        return _apply(session)
+    except FullCards as error:
+        if not inventory.exists():
+            raise
+        listed = session.log_in([paths.INVENTORY])
+        others = [one for one in listed if one.is_usable and one.name not in error.hosts]
+        if not others:
+            raise
+        # The full card is the problem to report. The last line names what is still accepted.
+        with suppress(UsageError):
+            states = session.describe_and_check(others, listed, offers_access=False)
+            hosts = members.certain_hosts(states)
+            if hosts and access.takes_away(states):
+                off = [one for one in listed if one.name not in hosts]
+                _play_partial(session, states, hosts, off)
+        raise
 
 
 def _apply(session: Session) -> bool:

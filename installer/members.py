@@ -39,5 +39,11 @@ def current(states: Sequence[State]) -> list[State]:
     return [one for one in states if one.id and (one.id in known or not known)]
 
 
+def are_all(states: Sequence[State]) -> bool:
+    """Return whether these boards include all members that their files list."""
+    listed = ids(in_files(current(states)))
+    return bool(listed) and listed <= {one.id for one in states}
+
+
 def ids(members: Sequence[Table]) -> set[int]:
     return {member["id"] for member in members}

@@ -27,6 +27,19 @@ AT_WORK_S = 5
 LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
 
 
+class FullCards(UsageError):
+    """A playbook has failed, because these `hosts` have no free space."""
+
+    def __init__(self, hosts: Sequence[str]) -> None:
+        super().__init__(
+            f"The SD card is full on {', '.join(hosts)}, so the other boards may lack changes "
+            "too.\n"
+            "Free some space there, for example with `sudo apt-get clean`, and run the same "
+            "command again."
+        )
+        self.hosts = hosts
+
+
 @dataclass
 class Ansible:
     """What all runs of one command share. Each method raises UsageError if its playbook fails."""
@@ -34,6 +47,9 @@ class Ansible:
     variables: Mapping[str, str]
     inventories: Sequence[Path] = ()
     sudo_password: str = field(default="", repr=False)
+    # The results of `describe`, and whether a playbook may have changed a board since the last one.
+    descriptions: list[list[State]] = field(default_factory=list, repr=False)
+    is_outdated: bool = False
 
     def probe(self, *, connects_again: bool = False) -> list[Board]:
         """Try to log in to all boards at the same time.
@@ -50,7 +66,13 @@ class Ansible:
         by_name = {board.name: board for board in boards}
         words = ["--limit", ",".join([*by_name, "localhost"])]
         results = self._report("describe.yml", *words, *_extra(with_verdict=with_verdict))
-        return [from_description(by_name[one["host"]], one) for one in results]
+        self.descriptions.append([from_description(by_name[one["host"]], one) for one in results])
+        self.is_outdated = False
+        return list(self.descriptions[-1])
+
+    def describe_access(self) -> list[dict[str, Any]]:
+        """Return the `entries` and `people` of each `host` of the inventory, without a login."""
+        return list(self._report("describe-access.yml"))
 
     def preview(self, hosts: Sequence[str]) -> list[dict[str, Any]]:
         """Return the diffs of the files that site.yml would change, each with its `host`."""
@@ -65,8 +87,11 @@ class Ansible:
         Returns False if it has certainly changed no board.
         """
         words = [f"{name}.yml", *_extra(raftpi_strict=True), *options]
+        was_outdated, self.is_outdated = self.is_outdated, True
         if not shows_all:
-            return bool(self._run_with_log(words, {}).get("recap", {}).get("changed", True))
+            has_changed = bool(self._run_with_log(words, {}).get("recap", {}).get("changed", True))
+            self.is_outdated = was_outdated or has_changed
+            return has_changed
         if self._run_in_terminal(words):
             raise UsageError("The playbook has failed, see above.")
         return True
@@ -91,12 +116,7 @@ class Ansible:
             results = {one.name: json.loads(one.read_bytes()) for one in files if one.exists()}
         recap = results.get("recap", {})
         if code and recap.get("full"):
-            raise UsageError(
-                f"The SD card is full on {', '.join(recap['full'])}, so the other boards may lack "
-                "changes too.\n"
-                "Free some space there, for example with `sudo apt-get clean`, and run the same "
-                "command again."
-            )
+            raise FullCards(recap["full"])
         if code and recap.get("unreachable") and not recap["failed"]:
             raise UsageError(
                 f"Not finished on {', '.join(recap['unreachable'])}, which cannot be reached.\n"

@@ -36,6 +36,8 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     }
     new = {"current": "", "has_data": False, "settings": {}, "trusted": None}
     both = {
+        "people": [],
+        "removed": [],
         "rights": {"is_by_hand": False, "clients": [], "tokens": []},
         "units": {"raftpi-led.service": RUNNING, "raftpi-web.service": RUNNING},
     }

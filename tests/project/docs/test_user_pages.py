@@ -58,6 +58,7 @@ READERS_PATHS = {
     "ansible/own.yml",
     "ansible/inventory.yml",
     "ansible/inventory.draft.yml",
+    "ansible/granted-access.json",
     "ansible/known-access.txt",
     "ansible/playbook.log",
     "ansible/web-tokens.toml",

@@ -1,7 +1,8 @@
 """Filters for /etc/raftpi/inventory.json, from which `make boards` can rebuild a lost inventory.
 
 `settings` has the variables of each board, by raftpi_id. `removed` has the public keys and the
-hashes of tokens that once had access. Present ones are in the files that grant the access.
+hashes of tokens that once had access, the newest last. Present ones are in the files that grant the
+access.
 """
 
 import base64
@@ -23,6 +24,8 @@ SETTINGS = tuple(
 )
 MESSAGE_SETTINGS = ("raftpi_notify_url", "raftpi_notify_command", "raftpi_heartbeat_url")
 ADMIN_RIGHTS = ["admin", [], []]
+# As in raftpi/config/removed_file.py.
+REMOVED_LIMIT_COUNT = 1000
 
 
 def setting_names(variables):
@@ -78,12 +81,14 @@ def record(boards):
     `boards` has the raftpi_record_part of each board in this run. Other members keep their
     settings.
     """
-    settings, had_access, has_access = {}, set(), set()
+    settings, had_access, has_access = {}, [], set()
     for board in boards:
         settings |= board["old"].get("settings", {})
-        had_access |= {*board["old"].get("removed", []), *board["had_access"]}
+        # `raftpi web-token` adds to the removed.txt of its board.
+        had_access += [*board["old"].get("removed", []), *board.get("removed", [])]
         has_access |= {*board["has_access"]}
     for board in boards:
+        had_access += board["had_access"]
         # Others may have missed a run with --limit.
         settings |= {
             n: s for n, s in board["old"].get("settings", {}).items() if n == str(board["id"])
@@ -96,7 +101,14 @@ def record(boards):
             given = _with_messages(settings[number], given) if number in settings else None
         if given is not None:
             settings[number] = given
-    return {"settings": dict(sorted(settings.items())), "removed": sorted(had_access - has_access)}
+    removed = [one for one in dict.fromkeys(had_access) if one not in has_access]
+    return {"settings": dict(sorted(settings.items())), "removed": removed}
+
+
+def removed_file(removed):
+    """Return /etc/raftpi/removed.txt, for the filter raftpi_differing_files."""
+    content = "".join(f"{one}\n" for one in removed[-REMOVED_LIMIT_COUNT:])
+    return {"dest": "/etc/raftpi/removed.txt", "content": content, "absent": not removed}
 
 
 def _with_messages(old, new):
@@ -135,5 +147,6 @@ class FilterModule:
             "raftpi_identity": identity,
             "raftpi_loses_access": loses_access,
             "raftpi_record": record,
+            "raftpi_removed_file": removed_file,
             "raftpi_change_numbers": change_numbers,
         }

@@ -19,8 +19,12 @@
       had_access: >-
         {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
         + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
+      removed: "{{ raftpi_survey.removed }}"
       has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') }}"
   no_log: true
+
+- name: Remove people, while the copy still lists them
+  ansible.builtin.import_tasks: remove_people.yml
 
 - name: Save a copy of the inventory
   ansible.builtin.copy:
@@ -29,9 +33,11 @@
     owner: root
     group: root
     mode: "0600"
-  vars:
-    raftpi_new_record: >-
-      {{ ansible_play_hosts | map('extract', hostvars) | selectattr('raftpi_record_part', 'defined')
-      | map(attribute='raftpi_record_part') | raftpi_record }}
   diff: false
   when: raftpi_new_record | to_json != raftpi_record_part.old | to_json or raftpi_survey.paths['/etc/raftpi/inventory.json'].mode != '0600'
+
+# The daemon reads it by itself, and tells the boards that are not in this run.
+- name: List the removed keys and tokens
+  ansible.builtin.import_tasks: apply_files.yml
+  vars:
+    raftpi_files: "{{ [raftpi_new_record.removed | raftpi_removed_file] | raftpi_differing_files(raftpi_survey.paths) }}"

@@ -1,0 +1,101 @@
+"""Find the keys, tokens and people that the inventory has lost, and that a board still accepts.
+
+A command may end before it has seen the boards, or without one of them. So this clone keeps what
+the boards have granted, until it has seen all members without it.
+"""
+
+import json
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+from installer import access, inventory, members, paths, role
+from installer.members import current
+from installer.playbooks import Ansible
+from installer.state import State, Table
+from raftpi.errors import UsageError
+from raftpi.system.durable_file import replace_file
+
+UNKNOWN = "every key, token and user as before, because the inventory cannot be read"
+UNTIL_HEARD = " (only on a board that has not heard of the removal from another)"
+
+# How messages name each key, token and person, by a public key, a hash, or "USER on HOST".
+Grants = dict[str, str]
+
+
+def last_line(ansible: Ansible, *, may_log_in: bool) -> str:
+    """Return "Still accepted: …" for the end of a command, or "" if every removal is in effect.
+
+    Raises OSError.
+    """
+    accepted = _stored()
+    for states in ansible.descriptions:
+        accepted |= _granted(current(states))
+    if not accepted or not inventory.exists():
+        return ""
+    wanted = _wanted(ansible)
+    if may_log_in and ansible.is_outdated and accepted.keys() - (wanted or set()):
+        # A playbook has failed, perhaps only after the removal.
+        with suppress(UsageError):
+            ansible.describe([one.board for one in _latest(ansible)])
+    states = [] if ansible.is_outdated else current(_latest(ansible))
+    hosts = tuple(_person("", one.board.name) for one in states)
+    unseen = {} if members.are_all(states) else accepted
+    accepted = {one: unseen[one] for one in unseen if not one.endswith(hosts)} | _granted(states)
+    if accepted != _stored():
+        replace_file(paths.GRANTED_ACCESS, f"{json.dumps(accepted, indent=1)}\n".encode())
+    if wanted is None:
+        return f"Still accepted: {UNKNOWN}"
+    told = {one for state in _latest(ansible) for one in state.removed}
+    labels = [
+        sorted({accepted[one] for one in accepted.keys() - wanted if (one in told) == is_told})
+        for is_told in (False, True)
+    ]
+    parts = [", ".join(labels[0]), ", ".join(labels[1]) + UNTIL_HEARD * bool(labels[1])]
+    return f"Still accepted: {'; '.join(filter(None, parts))}" if any(parts) else ""
+
+
+def _latest(ansible: Ansible) -> list[State]:
+    return [*{one.board.name: one for states in ansible.descriptions for one in states}.values()]
+
+
+def _granted(states: Sequence[State]) -> Grants:
+    people = {
+        _person(name, state.board.name): access.person_label(name)
+        for state in states
+        for name in state.people
+    }
+    return {role.identity(one): access.label(one) for one in access.replaced(states)} | people
+
+
+def _wanted(ansible: Ansible) -> set[str] | None:
+    """Return the names in `Grants` that the inventory has, or None if it cannot be read."""
+    states = _latest(ansible)
+    if members.are_all(states):
+        people = [(one.board.name, one.wanted.people) for one in states]
+        return _identities(access.wanted(states), people)
+    if not ansible.inventories:  # it has a syntax error, which was reported already
+        return None
+    try:
+        found = ansible.describe_access()
+    except UsageError:
+        return None
+    entries = [entry for one in found for entry in one["entries"]]
+    return _identities(entries, [(one["host"], role.as_list(one["people"])) for one in found])
+
+
+def _identities(entries: Iterable[Table], people: Iterable[tuple[str, Sequence[str]]]) -> set[str]:
+    persons = {_person(name, host) for host, names in people for name in names}
+    return {*map(role.identity, entries), *persons}
+
+
+def _person(name: str, host: str) -> str:
+    # No key or hash has a space.
+    return f"{name} on {host}"
+
+
+def _stored() -> Grants:
+    """Return the content of the file. A missing or damaged one has none."""
+    try:
+        return {str(k): str(v) for k, v in json.loads(paths.GRANTED_ACCESS.read_bytes()).items()}
+    except (FileNotFoundError, ValueError, AttributeError):
+        return {}
