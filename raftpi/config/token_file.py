@@ -56,7 +56,7 @@ class TokenFile:
     def __init__(self, path: Path, report: Callable[[str], None]) -> None:
         self.tokens: tuple[Token, ...] = ()
         self.problem = ""
-        self._last_valid = self.tokens
+        self._last_valid: tuple[Token, ...] = ()
         self._path, self._report = path, report
         self._changes = FileChanges(path)
         self._was_read = False
