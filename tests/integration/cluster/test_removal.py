@@ -38,6 +38,7 @@ def wait_for_access(guarded, **expected):
     wait_until(is_so, f"pi3 accepts {expected}", 60)
 
 
+@pytest.mark.soak
 def test_a_board_that_was_off_refuses_them_until_they_are_given_back(guarded):
     home = guarded.home(3)
     gateway = RemovedTokens(trusted=home / "trusted.toml", runtime=home / "run", data=home / "data")

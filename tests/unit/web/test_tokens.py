@@ -182,7 +182,7 @@ def test_a_deleted_file_grants_nothing(tmp_path: Path) -> None:
     protected, path = ProtectedApplication(tmp_path), tmp_path / "tokens.toml"
     path.unlink()
     reply = protected.ask("GET", "/", token=protected.admin)
-    assert reply.status == protected.ask("GET", "/").status == 401
+    assert reply.status == protected.ask("GET", "/v1/status").status == 401
     assert b"invalid token (refused by pi1)" in reply.body
     assert "no web token is valid" in "".join(protected.lines.texts)
     with pytest.raises(KeyProblem, match="no such file"):  # a restart, even on loopback
