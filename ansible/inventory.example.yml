@@ -68,7 +68,7 @@ raftpi:
     # http://192.168.1.11:8000. Without HTTPS, others in your network can read tokens and values.
     # raftpi_web_listen: 0.0.0.0:8000
 
-    # A copy of all keys on every board, each day. Seven copies stay.
+    # Every board saves a copy of all keys here each day, and keeps seven. "" turns that off.
     # raftpi_backup: /var/lib/raftpi-backup
 
     # A message when the cluster has a problem: see docs/MONITORING.md.

@@ -166,7 +166,7 @@ def _report(
     def verdict_of(board: Board) -> str:
         return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
 
-    notes = [*left, *session.slips, *session.doubts]
+    notes = [*left, *session.ansible.left_to_do, *session.slips, *session.doubts]
     print(f"\n{next_steps.report(states, session.advice, notes, verdict_of, is_new=is_new)}")
 
 

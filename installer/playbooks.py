@@ -50,6 +50,8 @@ class Ansible:
     # The results of `describe`, and whether a playbook may have changed a board since the last one.
     descriptions: list[list[State]] = field(default_factory=list, repr=False)
     is_outdated: bool = False
+    # What the last call of `play` has found for "Left to do".
+    left_to_do: Sequence[str] = ()
 
     def probe(self, *, connects_again: bool = False) -> list[Board]:
         """Try to log in to all boards at the same time.
@@ -89,7 +91,9 @@ class Ansible:
         words = [f"{name}.yml", *_extra(raftpi_strict=True), *options]
         was_outdated, self.is_outdated = self.is_outdated, True
         if not shows_all:
-            has_changed = bool(self._run_with_log(words, {}).get("recap", {}).get("changed", True))
+            results = self._run_with_log(words, {})
+            self.left_to_do = results.get("left", ())
+            has_changed = bool(results.get("recap", {}).get("changed", True))
             self.is_outdated = was_outdated or has_changed
             return has_changed
         if self._run_in_terminal(words):
@@ -103,7 +107,7 @@ class Ansible:
         return results["report"]
 
     def _run_with_log(self, words: list[str], environment: Mapping[str, str]) -> dict[str, Any]:
-        """Return the `report` and the `recap` of the callback, as far as there are any."""
+        """Return the `report`, `recap` and `left` of the callback, as far as there are any."""
         plugins = {"ANSIBLE_CALLBACK_PLUGINS": str(paths.INSTALLER / "callback_plugins")}
         # On standard input, the password is in no file, and no other process sees it.
         asks = ["--become-password-file", "-"] if self.sudo_password else []
@@ -112,7 +116,7 @@ class Ansible:
             plugins["RAFTPI_RESULTS"] = directory
             with _naming_the_task(Path(directory)):
                 code = self._run([*asks, *words], {**plugins, **environment}, log)
-            files = [Path(directory, name) for name in ("report", "recap")]
+            files = [Path(directory, name) for name in ("report", "recap", "left")]
             results = {one.name: json.loads(one.read_bytes()) for one in files if one.exists()}
         recap = results.get("recap", {})
         if code and recap.get("full"):

@@ -2,8 +2,8 @@
 
 The usual output goes to a file meanwhile. With RAFTPI_ONLY_FAILURES, it prints nothing else. With
 RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON. In the directory
-RAFTPI_RESULTS it leaves the files `report` and `recap`, and of the tasks that work on boards,
-`task` (the current one, after its number) and `done` (the last one that was not skipped).
+RAFTPI_RESULTS it leaves the files `report`, `recap` and `left`, and of the tasks that work on
+boards, `task` (the current one, after its number) and `done` (the last one that was not skipped).
 """
 
 import gc
@@ -71,6 +71,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_runner_on_ok(self, result: Any) -> None:
         if report := result.result.get("ansible_facts", {}).get("installer_report"):
             _leave("report", report)
+        if left := result.result.get("ansible_facts", {}).get("raftpi_unsafe_lines"):
+            _leave("left", json.dumps(left))
         if _works_on_board(result.task):
             _leave("done", _name(result.task))
         # Not at the start of the play, because all its tasks may be skipped.

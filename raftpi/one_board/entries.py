@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from raftpi.errors import ConfigurationError, UsageError
-from raftpi.formats.toml_file import read_toml
+from raftpi.formats.toml_file import format_table, read_toml
 from raftpi.formats.units import parse_duration_s
 
 NAME = re.compile(r"\w[\w.-]{0,63}(@\w[\w.-]{0,63})?", re.ASCII)
@@ -18,6 +18,9 @@ NEEDED_EVERYWHERE = re.compile(
 )
 OTHER_UNIT_TYPES = (".socket", ".timer", ".path", ".target", ".mount")
 LONGEST_TIME_S = 3600
+# The setting by which the owner accepts that each board has its own files. Only `apply` needs it,
+# so it is no part of an Entry, and reaches neither the installed file nor the units' checksum.
+LOCAL_FILES = "local_files"
 
 
 class Entry(NamedTuple):
@@ -50,8 +53,13 @@ class Entry(NamedTuple):
 
 def read_entries(path: Path) -> list[Entry]:
     """Return the entries in a file. Raises ConfigurationError."""
+    return parse_entries(read_document(path))
+
+
+def read_document(path: Path) -> dict[str, Any]:
+    """Return the settings in a file by name, unchecked. Raises ConfigurationError."""
     try:
-        return parse_entries(read_toml(path))
+        return read_toml(path)
     except OSError as error:
         raise ConfigurationError(f"cannot read {path}: {error.strerror}") from error
     except (ValueError, RecursionError) as error:
@@ -76,6 +84,29 @@ def parse_entries(document: object) -> list[Entry]:
                 raise ConfigurationError(f"{entry.title} has the name or address of {other.name}")
         entries.append(entry)
     return entries
+
+
+def local_files_by_name(document: Mapping[str, Any]) -> dict[str, bool]:
+    """Return LOCAL_FILES for each entry that has this setting. The document must be valid."""
+    return {
+        name.removesuffix(".service"): _yes_or_no(settings[LOCAL_FILES])
+        for name, settings in document.items()
+        if LOCAL_FILES in settings
+    }
+
+
+def entries_text(entries: Sequence[Entry]) -> str:
+    """Return TOML from which `read_entries` gets these entries."""
+    tables = []
+    for entry in entries:
+        settings: dict[str, Any] = {
+            key: str(value) if isinstance(value, float) else value
+            for key, value in entry._asdict().items()
+            if key != "name" and value != Entry._field_defaults[key]
+        }
+        settings["unit"] = None if entry.unit else False
+        tables.append(format_table(f'["{entry.name}"]', **settings))
+    return "\n".join(tables)
 
 
 def check_boards(entries: Sequence[Entry], members: Sequence[str]) -> None:
@@ -108,6 +139,7 @@ def _entry(name: str, settings: object) -> Entry:
             values[key] = _SETTINGS[key](value)
         except (ValueError, UsageError) as error:
             raise ValueError(f"{key}: {error}") from error
+    has_local_files = values.pop(LOCAL_FILES, False)
     entry = Entry(name, f"{name}.service" if values.pop("unit", True) else "", **values)
     if entry.unit and NEEDED_EVERYWHERE.fullmatch(name):
         raise ValueError("every board needs this unit")
@@ -115,6 +147,8 @@ def _entry(name: str, settings: object) -> Entry:
         raise ValueError("without a unit it needs an address, and has no calendar or times")
     if entry.calendar and values.keys() & {"address", "check", "start_s"}:
         raise ValueError("with a calendar it is a job, which has no address, check or start_s")
+    if has_local_files and (entry.calendar or not entry.unit):
+        raise ValueError(f"only a service with a unit has {LOCAL_FILES}")
     if entry.prefer is not None:
         if entry.calendar:
             raise ValueError("a job has no `prefer`. To limit it to some boards, use `boards`")
@@ -132,10 +166,14 @@ def _text(value: object) -> str:
     return value.strip()
 
 
-def _truth(value: object) -> bool:
+def _yes_or_no(value: object, advice: str = "write true or false") -> bool:
     if str(value).lower() not in ("true", "false"):
-        raise ValueError("write false for an address alone. A service is named like its unit")
+        raise ValueError(advice)
     return str(value).lower() == "true"
+
+
+def _truth(value: object) -> bool:
+    return _yes_or_no(value, "write false for an address alone. A service is named like its unit")
 
 
 def _address(value: object) -> str:
@@ -186,5 +224,6 @@ _SETTINGS: dict[str, Callable[[object], Any]] = {
     "start_s": _seconds,
     "stop_s": _seconds,
     "prefer": _board,
+    LOCAL_FILES: _yes_or_no,
 }
 SETTING_NAMES = frozenset(_SETTINGS)

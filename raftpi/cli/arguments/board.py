@@ -121,6 +121,11 @@ def add_one_board(commands: Commands) -> None:
     apply.add_argument(
         "--drop", action="store_true", help="stop and disable what FILE no longer has"
     )
+    apply.add_argument(
+        "--allow-unsafe",
+        action="store_true",
+        help="for a new board: install an unsafe service or job that the others have already",
+    )
     apply.add_argument("--dry-run", action="store_true", help="only print what would be done")
     apply.add_argument("--json", action="store_true", help="print the changes and warnings as JSON")
     text = "end the pauses after failures, and wait until each service works or has failed"

@@ -38,14 +38,16 @@ Run COMMAND unless it has succeeded on any board since the last time of
 --calendar. Start this on every board, from a timer or cron: at that time, and
 now and then in between, for a run that was missed or has failed.
 
+A new job waits for its first time, which the first call prints. That call runs
+COMMAND only if a time has passed within the last 17 minutes.
+
 While COMMAND runs, all other calls wait, and one takes over if it fails.
 There are three attempts for each time, the last usually in a call after ten
 minutes. A board that has not tried is preferred. COMMAND is ended as with
 `raftpi lock`.
 
-exit codes: that of COMMAND; 0 also if it has run already or is stopped, 1 also
-if no attempt is left for this board now, 3 or 4 no majority, 5 the lock was
-lost"""
+exit codes: that of COMMAND; 0 also if it is not due or is stopped, 1 also if no
+attempt is left for this board now, 3 or 4 no majority, 5 the lock was lost"""
 ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
 
 

@@ -99,12 +99,13 @@ def _run_once(arguments: "Namespace", guard: Guard) -> int:
     from raftpi.one_board.jobs import calendar, job
 
     job.new_run(arguments.calendar)  # refuses a wrong one
-    if misreading := calendar.misreading(arguments.calendar):
-        print_note(f"warning: {misreading}")
     calendar.wait_for_clock()
     board = socket.gethostname()
     with connect(arguments) as client:
         held = client.lock(PREFIX + arguments.name, arguments.ttl, value=board)
+        if first := _first_time(client, held.name_text, arguments.calendar):
+            print_note(f"{arguments.name} is new, and first due at {first}")
+            return 0
         attempt = partial(_run_program, held, arguments.program, guard)
         result = job.run_if_due(client, held, arguments.calendar, board, attempt)
     if not isinstance(result, job.Skipped):
@@ -113,12 +114,31 @@ def _run_once(arguments: "Namespace", guard: Guard) -> int:
         # A script may go on after 0, so that must not stand for a job that is still to succeed.
         raise Refused(f"{arguments.name} has failed here, so another board may try first")
     notes = {
-        job.Skipped.DONE: f"has run already; see `raftpi get {held.name_text}`",
+        job.Skipped.DONE: f"is not due; see `raftpi get {held.name_text}`",
         job.Skipped.STOPPED: f"is stopped until `raftpi one-board start {arguments.name}`",
     }
     if sys.stderr.isatty():  # cron would send it as a mail
         print_note(f"{arguments.name} {notes[result]}")
     return 0
+
+
+def _first_time(client: "Client", key: str, times: str) -> str | None:
+    """Store and return the time for which a new job must wait, or return None.
+
+    Raises UsageError for a calendar that is probably a mistake, unless the job has it already.
+    """
+    from raftpi.one_board.jobs import calendar, job
+
+    mistake = calendar.misreading(times)
+    if mistake and not job.has_calendar(client, key, times):
+        raise UsageError(mistake)
+    if mistake:
+        print_note(f"warning: {mistake}")
+    if client.get(key) is not None or job.is_just_due(times):
+        return None
+    if job.new_run(times).next == calendar.NEVER:
+        raise UsageError(f"the calendar {times!r} has no time in the future")
+    return job.schedule_if_new(client, key, times)
 
 
 def _waiting_text(name: bytes, holder: str) -> str:

@@ -3,7 +3,7 @@
 import grp
 import os
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -11,12 +11,19 @@ from pathlib import Path
 from raftpi.cli.output import print_json, print_line, print_note
 from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import load_config
-from raftpi.errors import Refused, UsageError
+from raftpi.errors import ConfigurationError, Refused, UsageError
 from raftpi.one_board import FILE_NAME
-from raftpi.one_board.entries import read_entries
-from raftpi.one_board.install import installation
+from raftpi.one_board.entries import (
+    Entry,
+    entries_text,
+    local_files_by_name,
+    parse_entries,
+    read_document,
+    read_entries,
+)
+from raftpi.one_board.install import hazards, installation, marks
 from raftpi.one_board.install.installation import Change, Kind
-from raftpi.one_board.install.kept_files import kept_file_warnings
+from raftpi.one_board.install.marks import Mark
 from raftpi.one_board.install.warnings import entry_warnings, unusable_unit_warnings
 from raftpi.one_board.systemd import unit_files
 from raftpi.system.durable_file import replace_file, sync_directory
@@ -32,20 +39,26 @@ def apply(arguments: Namespace) -> int:
     need_root()
     source = Path(arguments.file or INSTALLED)
     config = load_config(DEFAULT_PATH)
-    entries = read_entries(source)
+    entries, content, with_local_files = _read(source)
     installation.check_entries(entries, config)
     if (dropped := installation.dropped_names(entries)) and not arguments.drop:
         raise Refused(
             f"this would stop and disable {', '.join(dropped)}. If you mean it, add --drop, or for "
             "a playbook raftpi_drop_entries=true"
         )
+    if not arguments.dry_run:
+        installation.reload_new_units(entries)
+    tolerated = hazards.tolerated(entries, _installed_entries(), config)
+    if not arguments.allow_unsafe:
+        _refuse(hazards.find(entries, with_local_files, config), tolerated, arguments.until)
     board = config.me.name
     timing_name = config.cluster.timing_name
     notes = installation.schedule_notes(entries, board)
     steps = [
         installation.drop_changes(entries),
         installation.guard_changes(entries, board, timing_name),
-        _file_changes(source.read_bytes() if entries else None),
+        installation.local_files_changes(entries, with_local_files),
+        _file_changes(content if entries else None),
     ]
     if arguments.until != "guards":
         may_move = arguments.until is None
@@ -58,19 +71,56 @@ def apply(arguments: Namespace) -> int:
         if not arguments.dry_run:
             change.make()
     if not arguments.dry_run:
+        if arguments.until != "guards":
+            installation.accept_new_units(entries)
         _sync_names()
     warnings = entry_warnings(entries)
-    warnings += kept_file_warnings(entries, board, len(config.members))
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
+    # Only now has systemd read all edited units.
+    found = hazards.find(entries, with_local_files, config)
     if arguments.json:
-        print_json({"changes": changes, "warnings": warnings, "notes": notes})
+        report = {"changes": changes, "warnings": warnings, "notes": notes}
+        print_json({**report, "hazards": [one._asdict() for one in found], "tolerated": tolerated})
     else:
         for note in notes:
             print_note(note)
         for warning in warnings:
             print_note(f"warning: {warning}")
+        if found:
+            print_note("\n    ".join(["Left to do:", *(one.text for one in found)]))
     return 0
+
+
+def _read(source: Path) -> tuple[list[Entry], bytes, set[str]]:
+    """Return the entries, the content to install, and the names of those with local files."""
+    document = read_document(source)
+    entries = parse_entries(document)
+    if given := local_files_by_name(document):
+        return entries, entries_text(entries).encode(), {name for name in given if given[name]}
+    names = set()
+    if source.resolve() == INSTALLED.resolve():
+        names = {entry.name for entry in entries if marks.has_mark(entry.name, Mark.LOCAL_FILES)}
+    return entries, source.read_bytes(), names
+
+
+def _installed_entries() -> list[Entry]:
+    try:
+        return read_entries(INSTALLED)
+    except ConfigurationError:  # it is missing or damaged
+        return []
+
+
+def _refuse(
+    found: Sequence[hazards.Hazard], tolerated: Sequence[tuple[str, str]], until: str | None
+) -> None:
+    texts = [
+        one.text
+        for one in found
+        if (one.name, one.cause) not in tolerated and not (one.awaits_program and until == "guards")
+    ]
+    if texts:
+        raise Refused("\n    ".join(["nothing was changed, because this is not safe:", *texts]))
 
 
 def remove(_: Namespace) -> int:

@@ -31,7 +31,7 @@ _RUNS_WITHOUT_POLICY = re.compile(
 _REMOVES_POLICY = re.compile(rf"{_DOCKER}update{_ARGUMENTS}--restart[= ]no\b")
 
 
-def container_warning(unit: str) -> str | None:
+def container_hazard(unit: str) -> str | None:
     """Return why a Docker container of a unit could run on two boards, and the remedy, or None.
 
     It sees the unit's own command lines, but not the scripts that they run. Raises RaftpiError

@@ -1,7 +1,7 @@
 """Make the units of this board match its entries. Each step can be repeated after a power cut."""
 
 import subprocess
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from enum import StrEnum
 from functools import partial
@@ -12,7 +12,8 @@ from urllib.parse import urlsplit
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.one_board.entries import Entry, check_boards
-from raftpi.one_board.install import dependents, edits
+from raftpi.one_board.install import dependents, edits, marks
+from raftpi.one_board.install.marks import Mark
 from raftpi.one_board.jobs import calendar
 from raftpi.one_board.jobs.job import new_run
 from raftpi.one_board.network.address import Address
@@ -129,6 +130,29 @@ def guard_changes(entries: Sequence[Entry], board: str, timing_name: str) -> Ite
         yield Change(Kind.UPDATE, text, partial(systemctl, "daemon-reload"))
 
 
+def local_files_changes(entries: Sequence[Entry], names: Collection[str]) -> Iterator[Change]:
+    """Yield what notes that the entries with these `names`, and no others, may keep files."""
+    for entry in entries:
+        is_set = entry.name in names
+        if marks.has_mark(entry.name, Mark.LOCAL_FILES) != is_set:
+            text = f"note that {entry.name} may {'' if is_set else 'not '}have local files"
+            note = partial(marks.set_mark, entry.name, Mark.LOCAL_FILES, is_set=is_set)
+            yield Change(Kind.UPDATE, text, note)
+
+
+def reload_new_units(entries: Sequence[Entry]) -> None:
+    """Let systemd read the edited units of new entries, so that a repair ends their refusal."""
+    if any(entry.unit and marks.is_new(entry) and _needs_reload(entry) for entry in entries):
+        systemctl("daemon-reload")
+
+
+def accept_new_units(entries: Sequence[Entry]) -> None:
+    """Let the entries no longer count as new, apart from those whose unit is still missing."""
+    for entry in entries:
+        if marks.has_mark(entry.name, Mark.NEW) and not unit_state.load_failure(entry.unit):
+            marks.set_mark(entry.name, Mark.NEW, is_set=False)
+
+
 def start_changes(entries: Sequence[Entry], config: Config, *, may_move: bool) -> Iterator[Change]:
     """Yield what starts the entries, and restarts outdated or cut-off holders and edited services.
 
@@ -186,6 +210,8 @@ def _replace(name: str, files: dict[str, str]) -> None:
     own = Units(name)
     surplus = [path for path in own.installed() if path not in files]
     ended = [own.timer, own.holder, own.fence]
+    if own.guard in files and not {own.guard, own.fence}.intersection(own.installed()):
+        marks.set_mark(name, Mark.NEW, is_set=True)
     if own.guard not in files and {own.guard, own.fence}.intersection(surplus):
         ended += [f"{name}.{kind}" for kind in ("timer", "socket", "path", "service")]
     for unit in ended:
@@ -195,6 +221,9 @@ def _replace(name: str, files: dict[str, str]) -> None:
     systemctl("reset-failed", *ended, may_fail=True)
     for path in surplus:
         (unit_files.DIRECTORY / path).unlink()
+    if own.guard not in files:
+        for mark in Mark:
+            marks.set_mark(name, mark, is_set=False)
     with suppress(OSError):  # it may have other files
         (unit_files.DIRECTORY / own.guard).parent.rmdir()
     _write(files)

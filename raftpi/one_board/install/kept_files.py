@@ -1,37 +1,29 @@
 """Notices that a service keeps files, of which each board would have its own, older copy."""
 
 import os
-from collections.abc import Sequence
 from pathlib import Path
 
-from raftpi.errors import RaftpiError
-from raftpi.one_board.entries import Entry
+from raftpi.one_board.entries import LOCAL_FILES, Entry
 from raftpi.one_board.systemd.unit_state import properties
 
 STATE_ROOT = Path("/var/lib")
 
 
-def kept_file_warnings(entries: Sequence[Entry], board: str, member_count: int) -> list[str]:
-    """Return a warning for each service of this board that evidently keeps files, and can move."""
-    warnings = []
-    for entry in entries:
-        is_service = bool(entry.unit) and not entry.calendar
-        board_count = len(set(entry.boards)) or member_count
-        if not is_service or not entry.is_for(board) or board_count == 1:
-            continue
-        if evidence := _evidence(entry):
-            warnings.append(
-                f"{entry.name} has {evidence}. Files do not move with a service, and the old ones "
-                "return when it comes back to a board. See docs/SERVICES.md#what-fits"
-            )
-    return warnings
+def file_hazard(entry: Entry) -> str | None:
+    """Return what shows that a service keeps files, and the remedy, or None.
+
+    Raises RaftpiError and OSError.
+    """
+    evidence = _evidence(entry)
+    return evidence and (
+        f"it has {evidence}. Files do not move with a service, and the old ones return when it "
+        f"comes back to a board. Name one board in its `boards`, or set its `{LOCAL_FILES}` to "
+        "true if each board may have its own files. See docs/SERVICES.md#what-fits"
+    )
 
 
 def _evidence(entry: Entry) -> str | None:
-    try:
-        (state_directory,) = properties(entry.unit, "StateDirectory")
-    except (RaftpiError, OSError):
-        return None  # `entry_warnings` names a unit that cannot be examined
+    (state_directory,) = properties(entry.unit, "StateDirectory")
     if state_directory:
         return f"StateDirectory={state_directory}"
     # An instance, such as postgresql@17-main, has the directory of its template.

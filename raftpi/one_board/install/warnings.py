@@ -1,35 +1,21 @@
 """What `apply` warns of. A warning refuses nothing."""
 
-import re
 from collections.abc import Sequence
 
 from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
-from raftpi.one_board.install.containers import container_warning
 from raftpi.one_board.install.dependents import dependent_warnings
-from raftpi.one_board.jobs import calendar
 from raftpi.one_board.systemd.unit_files import is_installed
 from raftpi.one_board.systemd.unit_state import load_failure, properties
 
-QUOTED = re.compile(r"""\\.|'[^']*'|"(\\.|[^"\\])*\"""", re.DOTALL)
-
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
-    """Return the warnings about the calendars, checks and units of entries, and dependent units."""
+    """Return the warnings about the units of entries, and about dependent units."""
     warnings = []
     for entry in entries:
-        if misreading := calendar.misreading(entry.calendar):
-            warnings.append(f"{entry.name}: {misreading}")
-        if "&>" in QUOTED.sub("_", entry.check):
-            warnings.append(
-                f"{entry.name}: /bin/sh takes `&>` as the start of a background job, so that part "
-                "of the check always passes. Write `>/dev/null 2>&1`"
-            )
         if not entry.unit:
             continue
         try:
-            if warning := container_warning(entry.unit):
-                warnings.append(warning)
             if warning := _cannot_be_disabled(entry.unit):
                 warnings.append(warning)
             if not entry.calendar:

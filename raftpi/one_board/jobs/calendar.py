@@ -70,7 +70,7 @@ def next_times(calendar: str, count: int) -> list[str]:
 
 
 def misreading(calendar: str) -> str | None:
-    """Return a warning if a valid calendar looks like several times of day, or else None.
+    """Return what a valid calendar means if it looks like several times of day, or else None.
 
     systemd reads 06:30,18:30 as the hour 06, the minutes 30 and 18, and the second 30.
     """

@@ -33,11 +33,11 @@ def ansible(tmp_path_factory: pytest.TempPathFactory) -> Run:
         "LC_ALL": "C.UTF-8",
     }
 
-    def run(program: str, *words: str | Path) -> subprocess.CompletedProcess[str]:
+    def run(program: str, *words: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [ENVIRONMENT / "bin" / program, *words],
             cwd=PLAYBOOKS,
-            env=environment,
+            env=environment | variables,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

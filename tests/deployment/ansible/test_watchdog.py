@@ -36,7 +36,7 @@ def test_the_survey_finds_it(tmp_path, monkeypatch, files, kernel, is_running, e
 
 @pytest.mark.slow
 @pytest.mark.limit_s(600)
-def test_only_a_time_in_the_inventory_replaces_it(ansible, tmp_path):
+def test_only_a_service_or_a_time_in_the_inventory_replaces_it(ansible, tmp_path):
     def host(works, **given):
         return {"raftpi_survey": {"has_system_watchdog": works}} | given
 
@@ -45,8 +45,13 @@ def test_only_a_time_in_the_inventory_replaces_it(ansible, tmp_path):
         "missing": host(False, expected=True),
         "given": host(True, raftpi_watchdog_s=14, expected=True),
         "unwanted": host(False, raftpi_watchdog=False, expected=False),
+        "service": host(True, raftpi_one_board={"heater": None}, expected=True),
+        "listed": host(True, raftpi_one_board={"a": {"boards": "pi1, listed"}}, expected=True),
+        "other": host(True, raftpi_one_board={"a": {"boards": ["pi1"]}}, expected=False),
     }
-    check = {"assert": {"that": "raftpi_sets_watchdog == expected"}}
+    # Like a hand-written inventory, none names the backups.
+    backups = "raftpi_has_backups and raftpi_backup == '/var/lib/raftpi-backup'"
+    check = {"assert": {"that": ["raftpi_sets_watchdog == expected", backups]}}
     role = {"role": str(ROLE), "tags": "never"}
     play = {"hosts": "raftpi", "gather_facts": False, "roles": [role], "tasks": [check]}
     (tmp_path / "hosts.yml").write_text(json.dumps({"raftpi": {"hosts": hosts}}))

@@ -313,9 +313,9 @@ def test_a_broker_with_persistence_goes_back_and_the_example_mends_it(
     with pytest.raises(AssertionError, match="went back in time"):
         subscriber.assert_never_went_back(VALVE)
 
-    # The old databases stay on the boards.
     pid = main_pid(FIRST, "mosquitto")
-    assert WARNING in install(laptop, BROKER_TASKS)
+    install(laptop, BROKER_TASKS)
+    assert not BOARDS[1].path("/var/lib/mosquitto/mosquitto.db").exists()
     assert main_pid(FIRST, "mosquitto") != pid
     seen = subscriber.values(VALVE)
     move_broker(BOARDS[1])

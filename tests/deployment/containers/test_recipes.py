@@ -98,7 +98,8 @@ class Service:
         self.machine.run("raftpi one-board apply /entries.toml --until guards")
         self.machine.write("/opt/stack/compose.yaml", COMPOSE_FILE)
         self.machine.write(self.recipe.path, self.recipe.text)
-        self.machine.run("systemctl daemon-reload; raftpi one-board apply")
+        option = "--allow-unsafe" if self.recipe is USUAL else ""
+        self.machine.run(f"systemctl daemon-reload; raftpi one-board apply {option}")
         self.wait_until_it_serves()
 
     def uninstall(self):
@@ -107,7 +108,7 @@ class Service:
         self.machine.run(f"rm {self.recipe.path}; systemctl daemon-reload")
 
     def warning(self):
-        call = f"container_warning('{self.recipe.name}.service')"
+        call = f"container_hazard('{self.recipe.name}.service')"
         return self.machine.run(
             f'python3 -c "from raftpi.one_board.install.containers import *; print({call})"'
         ).strip()
@@ -209,7 +210,7 @@ def test_no_container_returns_after_a_power_cut(service):
 
 
 @recipes(usual=USUAL)
-def test_the_usual_unit_runs_twice_after_a_power_cut_and_gets_the_warning(service):
+def test_the_usual_unit_runs_twice_after_a_power_cut_and_counts_as_unsafe(service):
     assert "after a power cut" in service.warning()
     service.cut_power_and_boot()
     assert service.runs_twice()

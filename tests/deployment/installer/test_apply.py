@@ -19,6 +19,8 @@ RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 
 
 class FakeAnsible:
+    left_to_do = ()
+
     def __init__(self, off=""):
         self.off, self.clients, self.inventories, self.calls = off, [LAPTOP], (), []
         self.survey, self.has_gateway = {}, False
@@ -82,6 +84,14 @@ def test_the_last_lines_name_a_failing_service(monkeypatch, capsys):
     monkeypatch.setattr(credentials, "check_cluster", lambda: (False, verdict))
     FakeAnsible().make_boards("pi1.local YES=1")
     assert capsys.readouterr().out.rstrip().endswith(verdict)
+
+
+def test_the_last_lines_name_an_unsafe_service_that_the_boards_had(monkeypatch, capsys):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
+    ansible = FakeAnsible()
+    ansible.left_to_do = ["Not safe: ledger: it has files"]
+    assert ansible.make_boards("pi1.local YES=1")
+    assert capsys.readouterr().out.endswith("Left to do:\n    Not safe: ledger: it has files\n")
 
 
 @pytest.mark.parametrize(("is_healthy", "last"), [(True, []), (False, ["verdict"])])

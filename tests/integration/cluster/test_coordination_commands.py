@@ -1,5 +1,6 @@
 """`raftpi lock` and `raftpi watch` on real daemons that fail."""
 
+import json
 import os
 import signal
 import socket
@@ -12,8 +13,10 @@ import pytest
 
 from raftpi.client import Client
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.one_board.jobs.job import new_run
 from tests import ROOT
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.calendars import just_due
 from tests.support.programs import need
 from tests.support.waiting import wait_until
 
@@ -176,9 +179,10 @@ def test_a_standby_under_systemd_survives_a_reload_and_names_each_holder(
 def test_all_calls_wait_behind_a_long_job_and_end_with_its_success(start, three, tmp_path):
     need("systemd-analyze", package="systemd")
     script = f"echo ran; until [ -e {tmp_path}/done ]; do sleep 0.1; done"
+    calendar = just_due()
 
     def call():
-        return start("once", "--calendar", "2199-01-01 06:30,18:30", "long", "sh", "-c", script)
+        return start("once", "--calendar", calendar, "long", "sh", "-c", script)
 
     def waiting_counts():
         return [state.waiting_count for state in client.locks("one-board/long")]
@@ -186,7 +190,6 @@ def test_all_calls_wait_behind_a_long_job_and_end_with_its_success(start, three,
     with Client(three.endpoints()) as client:
         first = call()
         assert first.stdout.readline() == "ran\n"
-        assert "06,18:30'" in first.stderr.readline()
         others = [call(), call()]
         wait_until(lambda: waiting_counts() == [2])
         first.terminate()
@@ -195,9 +198,38 @@ def test_all_calls_wait_behind_a_long_job_and_end_with_its_success(start, three,
         assert sorted((one.wait(), one.stdout.read()) for one in others) == [(0, ""), (0, "ran\n")]
 
 
+def once(start, calendar):
+    call = start("once", "--calendar", calendar, "feed", "echo", "ran")
+    return call.wait(), call.stdout.read(), call.stderr.read()
+
+
+def test_the_first_call_of_a_job_only_stores_its_first_time(start, three):
+    need("systemd-analyze", package="systemd")
+    assert once(start, "2001-01-01")[:2] == (2, "")
+    said = "raftpi: feed is new, and first due at 2199-01-01 22:48:00\n"
+    assert once(start, "2199-01-01 22:48") == (0, "", said)
+    assert once(start, "2199-01-01 22:48") == (0, "", "")
+    with Client(three.endpoints()) as client:
+        assert json.loads(client.get("one-board/feed").value)["next"] == "2199-01-01 22:48:00"
+
+
+def test_a_misread_calendar_is_refused_unless_the_job_has_it_already(start, three):
+    need("systemd-analyze", package="systemd")
+    calendar = "06:30,18:30"
+    with Client(three.endpoints()) as client:
+        code, printed, said = once(start, calendar)
+        assert (code, printed, client.get("one-board/feed")) == (2, "", None)
+        assert "write '06,18:30'" in said
+        client.put("one-board/feed", new_run(calendar).text())
+    code, printed, said = once(start, calendar)
+    assert (code, printed) == (0, "ran\n")
+    assert "write '06,18:30'" in said
+
+
 def test_of_three_boards_one_runs_a_job(start):
     need("systemd-analyze", package="systemd")
-    boards = [start("once", "--calendar", "2199-01-01", "backup", "echo", "ran") for _ in range(3)]
+    calendar = just_due()
+    boards = [start("once", "--calendar", calendar, "backup", "echo", "ran") for _ in range(3)]
     assert sorted((one.wait(), one.stdout.read()) for one in boards) == [
         (0, ""),
         (0, ""),

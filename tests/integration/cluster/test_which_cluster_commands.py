@@ -18,6 +18,7 @@ from tests.integration.cluster.sites import LIMIT_S, give_trust, keys_of, replac
 from tests.integration.cluster.waiting import wait_until_online, wait_until_whole
 from tests.integration.compatibility.versions import TODAY
 from tests.integration.mqtt.programs import BRIDGE, PASSWORD, USER, Mosquitto, Subscriber
+from tests.support.calendars import just_due
 from tests.support.ports import free_port
 from tests.support.waiting import wait_until
 
@@ -208,7 +209,7 @@ def test_they_come_through_a_change_without_a_restart(household, broker, monkeyp
     lock = raftpi(house, "lock", "heater", *forever)
     lock.wait_for("runs")
     standby = raftpi(house, "lock", "heater", *forever)
-    job = raftpi(house, "once", "--calendar", "yearly", "--ttl", 15, "report", *forever)
+    job = raftpi(house, "once", "--calendar", just_due(), "--ttl", 15, "report", *forever)
     job.wait_for("runs")
 
     def check(name, run_count):

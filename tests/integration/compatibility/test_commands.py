@@ -9,7 +9,6 @@ import pytest
 
 from raftpi.client import Client, DeletePrefix, Put
 from tests.integration.compatibility.user import (
-    FAR,
     as_json,
     command,
     has,
@@ -18,6 +17,7 @@ from tests.integration.compatibility.user import (
     soon,
     text_of,
 )
+from tests.support.calendars import just_due
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.usefixtures("shared_cluster")]
 
@@ -94,7 +94,7 @@ def test_a_program_under_a_lock_gets_the_token_and_gives_its_exit_code(client: C
 
 
 def test_a_job_is_repeated_until_it_succeeds_and_can_be_stopped() -> None:
-    once = ("once", "--calendar", FAR, "job", "sh", "-c")
+    once = ("once", "--calendar", just_due(), "job", "sh", "-c")
     assert command(*once, "echo ran; exit 7", code=7) == "ran"
     assert [command(*once, "echo ran") for _ in range(2)] == ["ran", ""]
     command("once", "--calendar", "no time", "other", "true", code=2)

@@ -1,4 +1,4 @@
-"""Which units get the warning about Docker. tests/deployment/containers has the real engines."""
+"""Which units are unsafe with Docker. tests/deployment/containers has the real engines."""
 
 import re
 
@@ -18,7 +18,7 @@ def warning_of(monkeypatch):
 
     def warning(text):
         monkeypatch.setattr(containers, "systemctl", lambda *words: show(text, *words))
-        return containers.container_warning("stack.service")
+        return containers.container_hazard("stack.service")
 
     return warning
 

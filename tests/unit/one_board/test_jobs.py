@@ -14,7 +14,6 @@ from raftpi.errors import LockLost, Refused, Unavailable, UsageError
 from raftpi.one_board import wishes
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.install import installation
-from raftpi.one_board.install.warnings import entry_warnings
 from raftpi.one_board.jobs import calendar, job
 from raftpi.one_board.jobs.job import Skipped
 from raftpi.one_board.report import problems
@@ -51,7 +50,9 @@ class Cluster:
         value = wishes.wish_text(is_stopped=is_stopped)
         self.wish = SimpleNamespace(key=WISH_KEY.encode(), value=value, revision=1)
 
-    def put(self, _, value):
+    def put(self, _, value, revision=None):
+        if revision == 0 and self.entry:
+            return 0
         self.write_count += 1
         self.entry = SimpleNamespace(value=value, revision=self.write_count)
         return self.write_count
@@ -135,6 +136,25 @@ def test_each_night_has_one_run_when_daylight_saving_begins_or_ends(cluster, ver
         cluster.now_s += HOUR_S // 2
         assert verdict() == []
     assert cluster.runs == runs
+
+
+def test_a_new_job_waits_for_its_first_time(cluster, verdict):
+    cluster.set_clock("2026-06-01 16:48")
+    assert not job.is_just_due("22:48")
+    assert job.schedule_if_new(cluster, KEY, "22:48") == "2026-06-01 22:48:00"
+    assert job.schedule_if_new(cluster, KEY, "22:48") is None
+    assert cluster.look(times="22:48") is Skipped.DONE
+    cluster.set_clock("2026-06-01 22:48")
+    assert cluster.look(times="22:48") == 0
+    assert cluster.runs == ["06-01 22:48"]
+
+
+@pytest.mark.parametrize(
+    ("now", "is_due"), [("02:59", False), ("03:00", True), ("03:16", True), ("03:18", False)]
+)
+def test_a_time_has_just_passed_until_the_next_call_from_cron(cluster, now, is_due):
+    cluster.set_clock(f"2026-06-01 {now}")
+    assert job.is_just_due("03:00") is is_due
 
 
 def test_missed_times_are_overdue_and_made_up_once(cluster, verdict):
@@ -379,24 +399,24 @@ def test_keys_have_the_fields_of_release_0_5_0_and_need_no_others(cluster):
         ("23:00..06:00", "23..23,00..06:00", ["06-01 23:00", "06-02 00:00"]),
     ],
 )
-def test_a_misread_calendar_gets_a_warning_with_the_likely_one(cluster, text, likely, times):
+def test_a_misread_calendar_is_found_with_the_likely_one(cluster, text, likely, times):
     assert job.new_run(text).calendar == text
     assert calendar.misreading(text).endswith(f"write {likely!r}")
     assert calendar.misreading(likely) is None
     assert [due[5:16] for due in calendar.next_times(likely, 2)] == times
 
 
-def test_a_misread_calendar_keeps_its_meaning_and_apply_says_which(cluster):
+def test_a_misread_calendar_keeps_its_meaning_which_is_explained(cluster):
     assert calendar.next_times("06:30,18:45", 2) == ["2026-06-02 06:18:45", "2026-06-02 06:30:45"]
-    [warning] = entry_warnings([Entry("feed", calendar="06:30,18:45")])
-    assert warning.startswith("feed: the calendar '06:30,18:45' means the hour 06, the minutes 30,")
+    warning = calendar.misreading("06:30,18:45")
+    assert warning.startswith("the calendar '06:30,18:45' means the hour 06, the minutes 30,")
     assert warning.endswith("need a job each")
 
 
 @pytest.mark.parametrize(
     "text", ["", "03:00", "03:00:30", "*:0/15", "06:00,30", "06:00,30:00", "*:00,15:00", "6,7:0,5"]
 )
-def test_other_calendars_get_no_warning(text):
+def test_other_calendars_are_not_misread(text):
     assert calendar.misreading(text) is None
 
 

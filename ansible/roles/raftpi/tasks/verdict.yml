@@ -12,3 +12,9 @@
   ansible.builtin.debug:
     msg: "{{ ansible_play_hosts | raftpi_verdict_lines(hostvars) }}"
   run_once: true
+
+- name: Print what is left to do
+  ansible.builtin.debug:
+    msg: "{{ ['Left to do:'] + raftpi_unsafe_lines }}"
+  when: raftpi_unsafe_lines | default([]) != []
+  run_once: true
