@@ -117,7 +117,10 @@ def read_heard(*paths: Path) -> frozenset[Heard]:
 
 
 class RemovedTokens:
-    """For the gateway: the hashes that are in removed.txt, or of which the daemon has heard."""
+    """For the gateway: the hashes that are in removed.txt, or of which the daemon has heard.
+
+    They are those of the last `refresh`, so that a request need not look at four files.
+    """
 
     def __init__(self, *, trusted: Path, runtime: Path, data: Path) -> None:
         """Read the files. The paths are those of the node's configuration."""
@@ -127,10 +130,13 @@ class RemovedTokens:
         self._changes = FileChanges(*self._paths)
         self._heard = self._read_heard()
 
-    def __contains__(self, token_hash: object) -> bool:
+    def refresh(self) -> None:
+        """Read the files that may have changed."""
         self._own.refresh()
         if self._changes.take():
             self._heard = self._read_heard()
+
+    def __contains__(self, token_hash: object) -> bool:
         digest = removal_digest(str(token_hash))
         return digest in self._heard or digest in (self._own.digests or ())
 

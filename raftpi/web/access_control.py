@@ -20,7 +20,7 @@ import math
 import re
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Container, Hashable, Iterable, Mapping
 from functools import partial
 from http import HTTPStatus
 from urllib.parse import urlsplit
@@ -92,7 +92,8 @@ class AccessControl:
         """
         self._app, self._journal, self._sleep = app, journal, sleep
         self._body_bytes = config.cluster.key_bytes + config.cluster.value_bytes + MORE_BODY_BYTES
-        self._tokens = _open_tokens(config, journal)
+        self._removed = _open_removed(config)
+        self._tokens = _open_tokens(config, journal, self._removed or ())
         self._origins = {origin.encode() for origin in config.web.origins}
         self._requests = RateLimiter(per_s=REQUESTS_PER_S, burst_count=REQUEST_BURST_COUNT)
         self._lines = RateLimiter(per_s=LINES_PER_S, burst_count=LINE_BURST_COUNT)
@@ -183,6 +184,8 @@ class AccessControl:
         while self._tokens is not None:
             await asyncio.sleep(TOKEN_FILE_S)
             self._tokens.refresh()
+            if self._removed is not None:
+                self._removed.refresh()
 
     def _is_anonymous(self, headers: Mapping[bytes, bytes]) -> bool:
         return self._tokens is not None and not token_in_headers(headers)
@@ -381,18 +384,19 @@ def _expire_old_cookie(headers: Mapping[bytes, bytes]) -> list[tuple[bytes, byte
     return [(b"set-cookie", OLD_COOKIE + b"; Path=/; Max-Age=0")] if has_cookie else []
 
 
-def _open_tokens(config: Config, journal: Journal) -> Tokens | None:
+def _open_removed(config: Config) -> RemovedTokens | None:
+    node, security = config.node, config.security
+    if security.keys is None:
+        return None
+    return RemovedTokens(trusted=security.trusted, runtime=node.runtime, data=node.data)
+
+
+def _open_tokens(config: Config, journal: Journal, removed: Container[str]) -> Tokens | None:
     web = config.web
     if web.tokens is not None:
         if not web.listen.is_loopback and web.certificate is None:
             text = "web tokens are sent unencrypted: set certificate and certificate_key in [web]"
             journal.log(text, "warning")
-        node, security = config.node, config.security
-        removed = (
-            ()
-            if security.keys is None
-            else RemovedTokens(trusted=security.trusted, runtime=node.runtime, data=node.data)
-        )
         return Tokens(web.tokens, lambda text: journal.log(text, "error"), removed)
     if not web.listen.is_loopback:
         reason = f"other machines can reach {web.listen.host}"

@@ -31,6 +31,11 @@ def is_accepted(guarded, name):
     return True
 
 
+def refuses_guest(home):
+    gateway = RemovedTokens(trusted=home / "trusted.toml", runtime=home / "run", data=home / "data")
+    return GUEST in gateway
+
+
 def wait_for_access(guarded, **expected):
     def is_so():
         return {name: is_accepted(guarded, name) for name in expected} == expected
@@ -41,30 +46,29 @@ def wait_for_access(guarded, **expected):
 @pytest.mark.soak
 def test_a_board_that_was_off_refuses_them_until_they_are_given_back(guarded):
     home = guarded.home(3)
-    gateway = RemovedTokens(trusted=home / "trusted.toml", runtime=home / "run", data=home / "data")
     wait_for_access(guarded, anna=True, bob=True)
     guarded.end(3)
     removed = guarded.home(1) / "removed.txt"
     removed.write_text(f"{guarded.clients['bob'].public}\n{GUEST}\n")
     wait_until(lambda: "refuses the key bob" in guarded.log(2), "pi2 has heard of it")
     assert "refuses the key bob: it is in the removed.txt of pi1" in guarded.log(2)
-    assert GUEST not in gateway
+    assert not refuses_guest(home)
 
     guarded.start([3])
     wait_for_access(guarded, anna=True, bob=False)
-    assert GUEST in gateway
+    assert refuses_guest(home)
 
     for node_id in (1, 2, 3):
         guarded.end(node_id)
     (home / "run/heard-removals").unlink()
     guarded.start([3])
     wait_for_access(guarded, bob=False)
-    assert GUEST in gateway
+    assert refuses_guest(home)
 
     removed.unlink()
     guarded.start([1, 2])
     wait_for_access(guarded, anna=True, bob=True)
-    assert GUEST not in gateway
+    assert not refuses_guest(home)
 
 
 def test_an_open_watch_ends(guarded):

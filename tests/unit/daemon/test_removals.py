@@ -48,6 +48,7 @@ class Board:
 
     def refuses(self, entry=GUEST):
         is_refused = removal_digest(entry) in self.removals.digests
+        self.gateway.refresh()
         assert (entry in self.gateway) == is_refused
         return is_refused
 

@@ -2,15 +2,23 @@
 
 import asyncio
 import re
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
+from raftpi.config.removed_file import removal_digest
 from raftpi.errors import KeyProblem
 from raftpi.web.access_control import AccessControl
 from raftpi.web.tokens import Tokens, add_token, read_tokens, remove_token
-from tests.unit.web.protected import ProtectedApplication, gateway_config, silent_journal
+from tests.unit.web.asgi import ask
+from tests.unit.web.protected import (
+    ProtectedApplication,
+    RecordingApplication,
+    gateway_config,
+    silent_journal,
+)
 
 
 @pytest.fixture
@@ -201,3 +209,30 @@ def test_a_mistake_does_not_undo_a_removal_that_no_request_saw(tmp_path: Path, m
     protected = ProtectedApplication(tmp_path, while_it_runs)
     asyncio.run(protected.access_control({"type": "lifespan"}, None, None))
     assert protected.ask("GET", "/", token=protected.admin).status == 401
+
+
+def test_a_running_gateway_refuses_a_token_that_another_board_has_removed(tmp_path, monkeypatch):
+    path, application = tmp_path / "tokens.toml", RecordingApplication()
+    secrets = [add_token(path, name, "admin") for name in ("guest", "anna")]
+
+    async def while_it_runs(scope, receive, send):
+        if scope["type"] == "http":
+            await application(scope, receive, send)
+            return
+        digest = removal_digest(read_tokens(path)[0].sha256)
+        (tmp_path / "heard-removals").write_text(f"2 own {digest}\n")
+        for _turn in range(3):
+            await asyncio.sleep(0)
+
+    def statuses():
+        headers = [{"authorization": f"Bearer {secret}"} for secret in secrets]
+        return [ask(gateway, "GET", "/v1/status", headers=one).status for one in headers]
+
+    monkeypatch.setattr("raftpi.web.access_control.TOKEN_FILE_S", 0)
+    config = gateway_config(tokens=path)
+    security = replace(config.security, keys=tmp_path, trusted=tmp_path / "trusted.toml")
+    config = replace(config, security=security, node=replace(config.node, runtime=tmp_path))
+    gateway = AccessControl(while_it_runs, config, silent_journal())
+    assert statuses() == [200, 200]
+    asyncio.run(gateway({"type": "lifespan"}, None, None))
+    assert statuses() == [401, 200]
