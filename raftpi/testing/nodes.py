@@ -71,7 +71,7 @@ class Nodes:
             self.heal()
         with Client(self.endpoints, TIMEOUT_S) as client:
             _end_locks(client)
-            client.delete_prefix("")
+            client.delete_prefix("", allow_empty=True)
 
     def take_journals(self) -> Iterator[tuple[str, str]]:
         """Yield the name of each node and the last lines that it has logged since the last call."""

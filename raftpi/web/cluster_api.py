@@ -6,6 +6,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from raftpi.errors import Refused, UsageError
+from raftpi.formats.json_documents import check_fields
 from raftpi.health.readiness import why_not_ready
 from raftpi.system.durations import plain_number
 from raftpi.web.endpoint import (
@@ -53,7 +54,9 @@ async def leader(request: Request) -> Response:
 async def identify(request: Request) -> Response:
     """Let the status LED of a node flash white."""
     require_admin(request)
-    duration_s = (await json_object(request)).get("duration_s", IDENTIFY_S)
+    document = await json_object(request)
+    check_fields(document, "duration_s")
+    duration_s = document.get("duration_s", IDENTIFY_S)
     if (
         not isinstance(duration_s, int | float)
         or isinstance(duration_s, bool)
@@ -69,7 +72,9 @@ async def identify(request: Request) -> Response:
 async def transfer(request: Request) -> Response:
     """Transfer leadership to another node."""
     require_admin(request)
-    node = (await json_object(request)).get("node")
+    document = await json_object(request)
+    check_fields(document, "node")
+    node = document.get("node")
     if isinstance(node, bool) or not isinstance(node, int | str | None):
         raise Problem(400, "node must be the id or the name of a node", "failed")
     await _finish(gateway_of(request).client.transfer(node))

@@ -28,8 +28,8 @@ from raftpi.formats.json_documents import (
     parse_transaction,
     parse_ttl_ms,
 )
-from raftpi.web.conditions import refuse_condition_names
 from raftpi.web.endpoint import (
+    BOOLEAN,
     COUNT,
     LEASE,
     NUMBER,
@@ -82,7 +82,7 @@ async def transaction(request: Request) -> Response:
 async def grant(request: Request) -> Response:
     """Grant a lease."""
     document = await json_object(request)
-    refuse_condition_names(document)
+    check_fields(document, "ttl_s")
     ttl_ms = parse_ttl_ms(with_expiry(request, document).get("ttl_s"))
     del document  # it may need many times the memory of the body
     result = await run_command(request, Transaction(ttl_ms=ttl_ms))
@@ -182,10 +182,14 @@ _CONDITIONS = [
     data_schema(["key"], revision=REVISION),
     data_schema(["lock"], token=REVISION),
 ]
+_ALLOW_EMPTY = {**BOOLEAN, "description": "accept the empty prefix, which deletes all keys"}
 _OPERATIONS = [
     data_schema(["key", "value"], op={"const": "set"}),
     data_schema(["key"], op={"const": "del"}),
-    data_schema(["prefix"], op={"const": "del"}),
+    {
+        **data_schema(["prefix"], op={"const": "del"}, allow_empty=_ALLOW_EMPTY),
+        "required": ["op"],
+    },
 ]
 _TRANSACTION = {
     **object_schema(

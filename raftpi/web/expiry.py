@@ -1,8 +1,4 @@
-"""The time to live or the lease of a write, given in the query: `ttl`, `ttl_s` or `lease`.
-
-Other names in a query are ignored. A few likely mistakes are refused, because the client would
-believe that its key expires.
-"""
+"""The time to live or the lease of a write, given in the query: `ttl`, `ttl_s` or `lease`."""
 
 from collections.abc import Mapping
 
@@ -11,8 +7,6 @@ from starlette.requests import Request
 from raftpi.formats.json_documents import MAX_TTL_S
 from raftpi.formats.units import parse_duration_s
 from raftpi.web.endpoint import LEASE, NUMBER, Problem, Schema, number_in_query
-
-WRONG_NAMES = ("ttl_ms", "TTL", "expire")
 
 _AMOUNT = r"[0-9]+(\.[0-9]+)?"
 _UNIT = " ?(us|ms|s|min|m|h|d)"
@@ -44,26 +38,22 @@ LEASE_OR_KEEP_PARAMETER: Schema = {
 
 
 def keeps_lease(request: Request) -> bool:
-    """Return whether the query has `lease=keep`. Raises Problem if it has another expiry too."""
+    """Return whether the query has `lease=keep`. Raises Problem if it has a time to live too."""
     query = request.query_params
-    if KEEP not in query.getlist("lease"):
+    if query.get("lease") != KEEP:
         return False
-    if set(query.getlist("lease")) != {KEEP} or "ttl" in query or "ttl_s" in query:
-        raise Problem(400, f"with lease={KEEP}, give no other lease or time to live", "failed")
+    if "ttl" in query or "ttl_s" in query:
+        raise Problem(400, f"give either a time to live or lease={KEEP}, not both", "failed")
     return True
 
 
 def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, object]:
     """Return a JSON body with the fields `ttl_s` and `lease` that the query gives.
 
-    Raises Problem or UsageError for a wrong name, a wrong number, two values that differ, or a time
-    to live together with a lease.
+    Raises Problem or UsageError for a wrong number, two values that differ, or a time to live
+    together with a lease.
     """
     query = request.query_params
-    for name in WRONG_NAMES:
-        if name in query:
-            detail = f"there is no parameter `{name}`; write ttl=10s, ttl_s=10 or lease=17"
-            raise Problem(400, detail, "failed")
     given: list[tuple[str, object]] = [
         ("ttl_s", parse_duration_s(query[name])) for name in ("ttl", "ttl_s") if name in query
     ]
@@ -80,7 +70,7 @@ def with_expiry(request: Request, document: Mapping[str, object]) -> dict[str, o
 
 def refuse_expiry(request: Request, document: Mapping[str, object]) -> None:
     """Raise Problem if the query or the JSON body asks for a time to live or a lease."""
-    for name in ("ttl", "ttl_s", "lease", *WRONG_NAMES):
+    for name in ("ttl", "ttl_s", "lease"):
         if name in request.query_params or document.get(name) is not None:
             detail = "for a key that expires, use PUT /v1/kv/{key} or POST /v1/transaction"
             raise Problem(400, detail, "failed")

@@ -33,11 +33,10 @@ from raftpi.coordination import (
     Watch,
 )
 from raftpi.errors import LeaseLost
-from raftpi.formats.json_documents import Document, parse_transaction
+from raftpi.formats.json_documents import Document, check_fields, parse_transaction
 from raftpi.formats.json_entries import entry_document, json_text
 from raftpi.formats.units import parse_duration_s
 from raftpi.web.checked_client import CheckedClient
-from raftpi.web.conditions import refuse_condition_names, refuse_conditions
 from raftpi.web.endpoint import (
     ANY,
     BOOLEAN,
@@ -72,6 +71,7 @@ from raftpi.web.expiry import (
 )
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
 from raftpi.web.tracing import note_write
+from raftpi.web.unknown_input import refuse_unknown_parameters
 from raftpi.web.watches import SharedWatches, WatchStream, while_connected
 
 # How often a conditional write is tried again because another write has changed the key.
@@ -93,8 +93,6 @@ class Precondition:
         self._none_match = _header_list(request, "if-none-match")
         self._revision = None
         if request.method in ("PUT", "DELETE"):
-            if len(request.query_params.getlist("revision")) > 1:
-                raise Problem(400, "`revision` is given twice", "failed")
             self._revision = number_in_query(request, "revision")
         self._is_given = (self._match, self._none_match, self._revision) != (None, None, None)
 
@@ -232,9 +230,9 @@ async def submit(request: Request) -> Response:
     if isinstance(command, Put | CompareAndSwap):
         refuse_expiry(request, document)
     if not isinstance(command, Get | ListKeys):
-        refuse_conditions(request)
+        refuse_unknown_parameters(request, ())
         if "command" in document:  # the JSON form refuses all fields that it does not know
-            refuse_condition_names(name for name, value in document.items() if value is not None)
+            check_fields(document, "command")
     del document  # it may need many times the memory of the command
     client = client_of(request)
     if isinstance(command, Get | ListKeys):

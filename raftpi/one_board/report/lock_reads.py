@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from raftpi.client.core.caller import Caller, Steps
-from raftpi.client.core.key_value_calls import list_all
+from raftpi.client.core.list_calls import list_all
 from raftpi.client.core.watch_calls import read_locks
 from raftpi.client.lease_reads import describe_lease
 from raftpi.coordination import LeaseState

@@ -60,6 +60,8 @@ CAUGHT: dict[str, str] = {
     "level_of_backup": "seed 4",
     "level_raised_once": "tests/unit/node/test_rare_orders.py::test_a_leader_that_is_elected_again_repeats_a_raise_that_was_lost",
     "level_tried_once": "tests/unit/node/test_rare_orders.py::test_the_level_is_raised_after_a_transfer_was_given_up",
+    "list_trusts_read_index": "tests/unit/client/test_lists.py::test_a_list_ends_and_shows_one_moment_while_others_write[Client]",
+    "list_without_changes": "tests/unit/client/test_lists.py::test_a_list_ends_and_shows_one_moment_while_others_write[Client]",
     "lock_requested_twice": "seed 0",
     "locks_not_counted": "tests/unit/kv/test_boundaries.py::test_changes_of_locks_alone_fill_the_history",
     "locks_without_read": "seed 1",

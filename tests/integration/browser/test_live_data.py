@@ -28,9 +28,9 @@ SENSOR = "dashboard/sensor-"
 def client(cluster: LocalCluster) -> Iterator[Client]:
     """Yield a client. The store is empty at the start and at the end."""
     with Client([node.client for node in cluster.nodes], 20) as client:
-        client.delete_prefix("")
+        client.delete_prefix("", allow_empty=True)
         yield client
-        client.delete_prefix("")
+        client.delete_prefix("", allow_empty=True)
 
 
 def row(dashboard: Dashboard, table: str, name: str) -> Locator:

@@ -58,7 +58,7 @@ def token_gateway(cluster: LocalCluster, tmp_path: Path) -> Iterator[Site]:
         finally:
             gateway.terminate()
             page.close()
-            client.delete_prefix("")
+            client.delete_prefix("", allow_empty=True)
 
 
 def log_in(visit: Visit, token: str) -> None:

@@ -86,4 +86,4 @@ def test_a_lock_is_shown_guards_a_transaction_and_is_freed(client: Client) -> No
 def test_the_dashboard_and_the_checks_for_monitors_answer() -> None:
     assert "<html" in text_of("GET", "/")
     assert status_of("GET", "/readyz/node") == 200
-    assert status_of("POST", "/v1/nodes/pi1/identify", {"seconds": 1}) == 200
+    assert status_of("POST", "/v1/nodes/pi1/identify", {"duration_s": 1}) == 200

@@ -1,6 +1,6 @@
 """More requests than a leader keeps, and more keys than one answer has."""
 
-from raftpi.client.core.key_value_calls import PAGE_COUNT
+from raftpi.client.core.list_calls import PAGE_COUNT
 from raftpi.command import List, Put, Stamp, pack_command, pack_query, unpack_listing
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.store import ANSWER_BYTES

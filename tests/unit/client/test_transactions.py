@@ -32,9 +32,9 @@ def test_all_operations_run_if_all_conditions_hold(client: Client) -> None:
     assert [(entry.key, entry.revision) for entry in client.list()] == [
         *((b"b", revision), (b"c", revision)),
     ]
-    assert client.transaction([DeletePrefix(prefix=b"")], conditions=conditions) == 0
+    assert client.transaction([DeletePrefix(b"", allow_empty=True)], conditions=conditions) == 0
     held = LockIsHeld(name=b"heater", token=1)
-    assert client.transaction([DeletePrefix(prefix=b"")], conditions=[held]) == 0
+    assert client.transaction([DeletePrefix(b"", allow_empty=True)], conditions=[held]) == 0
     assert len(client.list()) == 2
 
 
@@ -84,6 +84,16 @@ def test_any_number_of_keys_is_deleted_by_prefix(
     client.put("other", "v")
     assert client.delete_prefix("k") == count
     assert [entry.key for entry in client.list()] == [b"other"]
+
+
+def test_an_empty_prefix_must_be_allowed(cluster: FakeCluster, client: Client) -> None:
+    cluster.fill(TRANSACTION_COUNT + 1)
+    for mistake in (client.delete_prefix, DeletePrefix):
+        with pytest.raises(UsageError, match="would delete all keys"):
+            mistake("")
+    assert cluster.applied == []
+    assert client.delete_prefix("", allow_empty=True) == TRANSACTION_COUNT + 1
+    assert client.list() == []
 
 
 def test_a_deletion_that_is_denied_halfway_says_what_was_deleted(

@@ -95,7 +95,7 @@ def test_a_transaction_is_read_from_json() -> None:
         "operations": [
             {"op": "set", "key": "a", "value_base64": "/w=="},
             {"op": "del", "key": "b"},
-            {"op": "del", "prefix": ""},
+            {"op": "del", "prefix": "", "allow_empty": True},
         ],
         "lease": 12,
         "ttl_s": 1.5,
@@ -107,7 +107,11 @@ def test_a_transaction_is_read_from_json() -> None:
             RevisionIs(key=b"\xff", revision=7),
             LockIsHeld(name=b"heater", token=42),
         ),
-        operations=(Put(key=b"a", value=b"\xff"), Delete(key=b"b"), DeletePrefix(prefix=b"")),
+        operations=(
+            Put(key=b"a", value=b"\xff"),
+            Delete(key=b"b"),
+            DeletePrefix(b"", allow_empty=True),
+        ),
         lease=12,
         ttl_ms=1500,
     )

@@ -59,7 +59,9 @@ OPERATIONS_TOGETHER = st.lists(
         st.builds(Put, key=KEYS, value=VALUES),
         st.builds(Put, key=KEYS, value=VALUES),
         st.builds(Delete, key=KEYS),
-        st.builds(DeletePrefix, prefix=st.sampled_from([b"", b"a", b"b"])),
+        st.builds(
+            DeletePrefix, prefix=st.sampled_from([b"", b"a", b"b"]), allow_empty=st.just(True)
+        ),
     ),
     max_size=4,
 ).map(tuple)

@@ -110,7 +110,7 @@ class Commands:
             lambda: Put(key=self.name(), value=self.value()),
             lambda: Put(key=self.name(), value=self.value()),
             lambda: Delete(key=self.name()),
-            lambda: DeletePrefix(prefix=self.name()[: self.random.randint(0, 2)]),
+            lambda: DeletePrefix(self.name()[: self.random.randint(0, 2)], allow_empty=True),
         )
         return Transaction(conditions=conditions, operations=operations, lease=lease, ttl_ms=ttl_ms)
 

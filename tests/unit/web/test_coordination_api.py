@@ -20,7 +20,8 @@ def test_a_transaction_runs_all_operations_or_none(http: TestClient) -> None:
     again = http.post("/v1/transaction", json=body)
     assert (again.status_code, again.json()["outcome"]) == (412, "failed")
     assert again.json()["detail"] == "conditions[0] does not hold"
-    removed = http.post("/v1/transaction", json={"operations": [{"op": "del", "prefix": ""}]})
+    everything = {"op": "del", "prefix": "", "allow_empty": True}
+    removed = http.post("/v1/transaction", json={"operations": [everything]})
     assert removed.json()["count"] == 2
     assert http.get("/v1/kv").json()["items"] == []
 
@@ -30,6 +31,9 @@ def test_a_transaction_runs_all_operations_or_none(http: TestClient) -> None:
     [
         ({"operations": [{"op": "get", "key": "a"}]}, "operations[0]: op must be set or del"),
         ({"conditions": [{"key": "", "value": "1"}]}, "the key is empty"),
+        ({"operations": [{"op": "del", "prefix": ""}]}, "operations[0]: an empty prefix would"),
+        ({"operations": [{"op": "del", "prefix_base64": ""}]}, "an empty prefix would"),
+        ({"operations": [{"op": "del", "prefix": "", "allow_empty": "false"}]}, "true or false"),
         ({"lease": 1, "ttl_s": 1}, "not both"),
         ({"lease": 0}, "must be the id of a lease"),
         ({"operations": [{"op": "del", "key": "a"}] * 1001}, "at most 1000"),
@@ -116,12 +120,12 @@ def test_a_wrong_time_to_live_or_lease_is_refused(http, method, path):
             for text in ("", "0", "0s", "-1", "soon", "NaN", "inf", "1e999", "9" * 5000)
         ),
         *("lease=1.5", "ttl=5s&ttl_s=6", "ttl=5s&lease=11", "ttl_s=5&lease=11"),
-        *("ttl_ms=5000", "TTL=5s", "expire=5"),
+        *("ttl_ms=5000", "TTL=5s", "tll=60s", "ttl=5s&ttl=6s"),
     ):
         refused = http.request(method, f"{path}?{query}", json=SET_K)
         assert (refused.status_code, refused.json()["outcome"]) == (400, "failed"), query
     assert http.get("/v1/kv/k").status_code == 404
-    assert http.request(method, f"{path}?nocache=1", json=SET_K).status_code == 200
+    assert http.request(method, path, json=SET_K).status_code == 200
 
 
 @pytest.mark.parametrize(
@@ -146,7 +150,7 @@ def test_a_text_command_does_not_pretend_that_its_key_expires(http):
             in_body = http.post("/client/submit", json={"command": command, name: 5})
             assert (in_query.status_code, in_body.status_code) == (400, 400), name
     assert http.get("/v1/kv/k").status_code == 404
-    without = {"command": "SET k v", "ttl_s": None, "note": 5}
+    without = {"command": "SET k v"}
     assert http.post("/client/submit", json=without).status_code == 200
 
 

@@ -1,4 +1,4 @@
-"""A condition holds or is refused, on every route that writes."""
+"""A condition or another parameter takes effect or is refused, on every route that writes."""
 
 import re
 
@@ -12,19 +12,20 @@ WRITES = [(one.method, one.path) for one in ENDPOINTS if one.method != "GET"]
 @pytest.mark.parametrize(("method", "path"), WRITES)
 def test_no_route_ignores_a_condition(http, method, path) -> None:
     http.put("/v1/kv/1", content="old")
-    names = ("revision", "Revision", "cas", "prevValue", "if_match", "acquire")
+    body = {"command": "DEL 1"} if method == "POST" else None
+    names = ("revision", "Revision", "cas", "prevValue", "if_match", "tll")
     conditions = [("params", name, "5") for name in names]
     conditions += [("headers", "If-Match", '"5"'), ("headers", "If-None-Match", "*")]
     conditions += [("headers", "If-Unmodified-Since", "Sat, 29 Oct 1994 19:43:31 GMT")]
     conditions += [("headers", "Raftpi-Revision", "5")]
     for place, name, value in conditions:
         url = re.sub(r"{\w+}", "1", path)
-        answer = http.request(method, url, json={"command": "DEL 1"}, **{place: {name: value}})
+        answer = http.request(method, url, json=body, **{place: {name: value}})
         if path == "/v1/kv/{key}" and name in ("revision", "If-Match", "If-None-Match"):
             assert answer.status_code == 412
         else:
             assert answer.status_code == 400
-            assert f"the condition `{name}`" in answer.json()["detail"]
+            assert f"`{name}`" in answer.json()["detail"]
     assert http.get("/v1/kv/1").text == "old"
 
 
@@ -35,7 +36,7 @@ def test_the_revision_in_the_query_means_the_same_as_in_python(http, url) -> Non
         assert http.put(url + wrong).status_code == status
     assert http.put(f"{url}{revision}", headers={"If-Match": '"5"'}).status_code == 412
     revision = http.put(f"{url}{revision}").json()["revision"]
-    assert http.delete(f"{url}{revision}").status_code == 200
+    assert http.delete(f"/v1/kv/k?revision={revision}").status_code == 200
 
 
 def test_each_line_of_a_header_counts(http) -> None:
@@ -43,15 +44,41 @@ def test_each_line_of_a_header_counts(http) -> None:
     assert http.put("/v1/kv/k", headers=lines).status_code == 412
 
 
-def test_a_body_may_have_unknown_fields_but_no_ignored_condition(http) -> None:
-    for path, body in ("/client/submit", {"command": "SET k v"}), ("/v1/leases", {"ttl_s": 5}):
-        assert http.post(path, json=body | {"revision": 0}).status_code == 400
-        assert http.post(f"{path}?iface=1", json=body | {"note": 0}).status_code == 200
-    assert http.post("/client/submit?revision=5", json={"command": "GET k"}).status_code == 200
+def test_a_typo_stores_nothing_and_names_the_parameters(http) -> None:
+    refused = http.put("/v1/kv/k?tll=60s", content="v").json()
+    said = "there is no parameter `tll`; this request has only revision, ttl, ttl_s, lease"
+    assert (refused["status"], refused["outcome"], refused["detail"]) == (400, "failed", said)
+    assert http.get("/v1/kv/k?nocache=1").status_code == 404
+
+
+@pytest.mark.parametrize(
+    ("path", "body"),
+    [
+        ("/client/submit", {"command": "SET k v"}),
+        ("/v1/leases", {"ttl_s": 5}),
+        ("/v1/transfer", {}),
+        ("/v1/nodes/1/identify", {}),
+    ],
+)
+def test_the_body_of_a_write_has_no_unknown_field(http, path, body) -> None:
+    refused = http.post(path, json=body | {"nod": 2})
+    assert (refused.status_code, "'nod' does not belong" in refused.text) == (400, True)
+    assert http.post(path, json=body).status_code == 200
+
+
+def test_a_text_command_that_reads_may_have_other_parameters(http) -> None:
+    assert http.post("/client/submit?revision=5", json={"command": "LIST"}).status_code == 200
+
+
+@pytest.mark.parametrize("command", ["DEL", "DEL ''", 'DELETE ""'])
+def test_no_text_command_deletes_all_keys(http, command) -> None:
+    http.put("/v1/kv/k", content="old")
+    assert http.post("/client/submit", json={"command": command}).status_code == 400
+    assert http.get("/v1/kv/k").text == "old"
 
 
 @pytest.mark.parametrize("form", ["json", "data"])
 def test_a_delete_refuses_a_condition_in_its_body(http, form) -> None:
     http.put("/v1/kv/k", content="old")
     assert http.request("DELETE", "/v1/kv/k", **{form: {"revision": 99}}).status_code == 400
-    assert http.request("DELETE", "/v1/kv/k", **{form: {"note": 99}}).status_code == 200
+    assert http.request("DELETE", "/v1/kv/k", **{form: {}}).status_code == 200
