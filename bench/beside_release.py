@@ -20,7 +20,8 @@ from pathlib import Path
 
 from bench.idle_board import Boards, rest, run_phases
 from bench.systems.cluster import OWN_TREE, Settings
-from bench.timed_calls import CHANGE, GET, OPERATIONS, PUT, WATCH_START
+from bench.systems.raftpi import Raftpi
+from bench.timed_calls import CHANGE, GET, PUT, WATCH_START
 from raftpi.config.file import load_config
 
 LIMIT_RATIO, LIMIT_READS = 1.05, 1.0
@@ -31,13 +32,21 @@ Pair = Sequence[float]
 
 
 @contextmanager
-def program_on_follower(boards: Boards, tree: Path) -> Iterator[subprocess.Popen[str]]:
+def program_on_follower(boards: Raftpi, tree: Path) -> Iterator[subprocess.Popen[str]]:
     """Run `bench.timed_calls` with the library of this tree."""
     node = boards.followers[0]
     config = load_config(boards.directory / f"pi{node}" / "raftpi.toml")
     [endpoint] = [member.client for member in config.members if member.id == node]
+    prefix = boards.network.prefix(node) if boards.settings.has_network else []
     with subprocess.Popen(
-        [sys.executable, "-m", "bench.timed_calls", endpoint, boards.directory / "client.key"],
+        [
+            *prefix,
+            sys.executable,
+            "-m",
+            "bench.timed_calls",
+            endpoint,
+            boards.directory / "client.key",
+        ],
         cwd=boards.directory,
         env=os.environ | {"PYTHONPATH": str(tree)},
         stdin=subprocess.PIPE,
@@ -53,18 +62,23 @@ def turn_ms(program: subprocess.Popen[str], operation: str) -> float:
     return float(program.stdout.readline())
 
 
+def take_turns(programs: Sequence[subprocess.Popen[str]], operation: str, number: int) -> Pair:
+    """Run one round, and return the time of each program. Which begins depends on `number`."""
+    order = programs if number % 2 else reversed(programs)
+    times_ms = {program: turn_ms(program, operation) for program in order}
+    return [times_ms[program] for program in programs]
+
+
 def measure_calls(
     clusters: list[Boards], trees: list[Path], round_count: int
 ) -> dict[str, list[Pair]]:
     """Return the rounds of each operation, in ms."""
-    rounds: dict[str, list[Pair]] = {operation: [] for operation in OPERATIONS}
+    rounds: dict[str, list[Pair]] = {name: [] for name in (PUT, GET, CHANGE, WATCH_START)}
     with ExitStack() as stack:
-        other, own = map(stack.enter_context, map(program_on_follower, clusters, trees))
+        programs = list(map(stack.enter_context, map(program_on_follower, clusters, trees)))
         for number in range(round_count):
-            order = (other, own) if number % 2 else (own, other)
             for operation, pairs in rounds.items():
-                times_ms = {program: turn_ms(program, operation) for program in order}
-                pairs.append((times_ms[other], times_ms[own]))
+                pairs.append(take_turns(programs, operation, number))
             for boards in clusters:
                 boards.read_notifications()
     return rounds

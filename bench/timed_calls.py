@@ -8,12 +8,16 @@ import statistics
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 
-from raftpi.client import Client
+from raftpi.client import Client, Put
 
 KEY, VALUE = "key", b"v" * 100
 TIMEOUT_S = 60
 PUT, GET, CHANGE, WATCH_START = "put", "get", "from a put to its watcher", "start of a watch"
+SHORT_LIST, LONG_LIST = "list of 100 keys", "list of 10,000 keys"
+UPDATE, DELETION = "update of a lasting key", "deletion of 50,000 keys"
+DELETED_COUNT, BATCH_COUNT = 50_000, 1000
 
 
 def median_ms(operation: Callable[[], object], duration_s: float) -> float:
@@ -57,7 +61,41 @@ def watch_start_ms(client: Client, duration_s: float) -> float:
     return median_ms(start, duration_s)
 
 
-OPERATIONS = {PUT: put_ms, GET: get_ms, CHANGE: change_ms, WATCH_START: watch_start_ms}
+def update_ms(client: Client, duration_s: float) -> float:
+    return median_ms(lambda: client.update(KEY, lambda _: VALUE), duration_s)
+
+
+def fill(client: Client, prefix: str, count: int) -> None:
+    for first in range(0, count, BATCH_COUNT):
+        numbers = range(first, min(count, first + BATCH_COUNT))
+        client.transaction([Put(f"{prefix}{number:06}", VALUE) for number in numbers])
+
+
+def list_ms(count: int, client: Client, duration_s: float) -> float:
+    prefix = f"listed/{count}/"
+    if len(client.list(prefix)) != count:
+        fill(client, prefix, count)
+    return median_ms(lambda: client.list(prefix), duration_s)
+
+
+def deletion_ms(client: Client, _duration_s: float) -> float:
+    """Return the time of one deletion, which outlasts any turn."""
+    fill(client, "deleted/", DELETED_COUNT)
+    began_s = time.perf_counter()
+    assert client.delete_prefix("deleted/") == DELETED_COUNT
+    return 1000 * (time.perf_counter() - began_s)
+
+
+OPERATIONS: dict[str, Callable[[Client, float], float]] = {
+    PUT: put_ms,
+    GET: get_ms,
+    CHANGE: change_ms,
+    WATCH_START: watch_start_ms,
+    SHORT_LIST: partial(list_ms, 100),
+    LONG_LIST: partial(list_ms, 10_000),
+    UPDATE: update_ms,
+    DELETION: deletion_ms,
+}
 
 
 def main() -> None:
