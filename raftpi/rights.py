@@ -15,6 +15,7 @@ from raftpi.coordination import (
     DeletePrefix,
     DescribeLease,
     EndLease,
+    ListLeases,
     Lock,
     LockIsHeld,
     RevisionIs,
@@ -42,6 +43,7 @@ Message = (
     | Watch
     | StateRead
     | DescribeLease
+    | ListLeases
 )
 
 
@@ -111,6 +113,8 @@ class Rights:
             case DescribeLease():
                 # A lease that is not asked for by a key, and its names, may be anybody's.
                 self.check_read(b"" if message.lease or message.with_names else message.key)
+            case ListLeases():
+                self.check_read(b"")
             case DeletePrefix():
                 self.check_write(message.prefix)
             case Lock() | Unlock():

@@ -12,12 +12,13 @@ from tempfile import TemporaryFile, gettempdir
 from typing import IO
 
 from raftpi.command import Item
-from raftpi.coordination import KeyChange
+from raftpi.coordination import KeyChange, LeasedKey
 from raftpi.errors import RaftpiError
+from raftpi.kv.first_state import ExpiringItem
 
 # Not /tmp, which is in memory on many systems.
 USUAL_DIRECTORY = "/var/tmp"
-_HEAD = Struct("<IIQ")  # the sizes of a key and its value, and the revision
+_HEAD = Struct("<IIQQQ")  # the sizes of a key and its value, revision, lease and time to live
 
 
 def spool_directory() -> str | None:
@@ -46,6 +47,8 @@ class KeySpool:
 
     Invariant: `_sorted` has keys in their order. `_later` has the keys that were reported again or
     out of order, with the place of the last value in `_changes`, or -1 if it was deleted.
+
+    `left_out` has the keys whose lease a program renews, or that a read of lasting keys has hidden.
     """
 
     def __init__(self, directory: str | None) -> None:
@@ -54,6 +57,8 @@ class KeySpool:
         self._sorted = TemporaryFile(dir=directory)  # noqa: SIM115  # closed by `__exit__`
         self._changes = TemporaryFile(dir=directory)  # noqa: SIM115
         self._later: dict[bytes, int] = {}
+        self.left_out: set[bytes] = set()
+        self._has_seen_ttl = False
         self._last = b""
 
     def __enter__(self) -> "KeySpool":
@@ -70,11 +75,19 @@ class KeySpool:
             file.seek(0)
             file.truncate()
         self._later.clear()
+        self.left_out.clear()
         self._last = b""
 
     def take(self, change: KeyChange) -> None:
         """Store a key, or forget it if it has no value. See `Client.read_node`."""
         key, value = change.key, change.value
+        lease, ttl_ms = (change.lease, change.ttl_ms) if isinstance(change, LeasedKey) else (0, 0)
+        self._has_seen_ttl |= ttl_ms > 0
+        if (lease and not ttl_ms) or (value is None and key > self._last):
+            self.left_out.add(key)
+            value = None
+        else:
+            self.left_out.discard(key)
         file = self._sorted
         if key > self._last:
             self._last = key
@@ -83,11 +96,15 @@ class KeySpool:
             self._later[key] = -1 if value is None else file.tell()
         if value is not None:
             try:
-                file.write(_HEAD.pack(len(key), len(value), change.revision))
+                file.write(_HEAD.pack(len(key), len(value), change.revision, lease, ttl_ms))
                 file.write(key)
                 file.write(value)
             except OSError as error:
                 raise self._failure(error) from error
+
+    def has_ttls(self) -> bool:
+        """Return whether an existing key has a time to live."""
+        return self._has_seen_ttl and any(isinstance(item, ExpiringItem) for item in self)
 
     def _failure(self, error: OSError) -> RaftpiError:
         return RaftpiError(
@@ -120,5 +137,10 @@ class KeySpool:
 
     @staticmethod
     def _read(file: IO[bytes], head: bytes) -> Item:
-        key_bytes, value_bytes, revision = _HEAD.unpack(head)
-        return Item(key=file.read(key_bytes), value=file.read(value_bytes), revision=revision)
+        key_bytes, value_bytes, revision, lease, left_ms = _HEAD.unpack(head)
+        key, value = file.read(key_bytes), file.read(value_bytes)
+        if lease:
+            return ExpiringItem(
+                key=key, value=value, revision=revision, lease=lease, left_ms=left_ms
+            )
+        return Item(key=key, value=value, revision=revision)

@@ -4,12 +4,12 @@ Nothing is changed. The state includes all entries of the log, for the directory
 of them are committed.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import assert_never
 
-from raftpi.command import RECOVERED_INDEX_STEP
+from raftpi.command import RECOVERED_INDEX_STEP, Item
 from raftpi.coordination import (
     FEATURE_LEVEL,
     EndLease,
@@ -22,11 +22,14 @@ from raftpi.coordination import (
 )
 from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, ProtocolError, StorageFailure
 from raftpi.fsck.check import check_is_directory
+from raftpi.kv.first_state import ExpiringItem, kept_item
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import TTL_LIMIT_MS
+from raftpi.node.lease_ages import LeaseAges
 from raftpi.node.startup import take_snapshot
 from raftpi.raft.configuration import Configuration
-from raftpi.raft.log import EntryKind, LogEntry
+from raftpi.raft.log import EntryKind, LogEntry, RaftLog
+from raftpi.storage.ages_file import StoredAges, read_ages
 from raftpi.storage.damage import DamageFound
 from raftpi.storage.directory import DataDirectory, Identity
 from raftpi.storage.disk import Disk
@@ -50,7 +53,9 @@ class HeldState:
     - `configuration`: the latest one, or None if the node has never belonged to a cluster
     - `last_index`, `last_term`: the last entry that can be read
     - `term`: the highest known term
-    - `key_count`: how many keys there are, without those of leases
+    - `key_count`: how many keys a new cluster keeps
+    - `left_out_count`: how many others there are, whose leases programs renew
+    - `lease_ages_ms`: how much of their time to live has passed at least, for some leases
     - `level`, `longest_ttl_ms`: see `KeyValueMachine`; also entries count that are not applied
     - `damage`: why a node does not start with this directory, or ""
     - `failed`: if it is not None, the keys are those before this entry
@@ -67,6 +72,8 @@ class HeldState:
     longest_ttl_ms: int
     damage: str
     failed: FailedEntry | None = None
+    left_out_count: int = 0
+    lease_ages_ms: Mapping[int, int] = field(default_factory=dict)
 
     @property
     def position(self) -> tuple[int, int, int]:
@@ -135,6 +142,8 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         configuration = entry.configuration or configuration
     if entries:
         last_index, last_term = entries[-1].index, entries[-1].term
+    is_kept = [kept_item(key) is not None for key in machine.all_keys()]
+    applied = entries if failed is None else entries[: -failed.lost_count]
     held = HeldState(
         path=path,
         identity=identity,
@@ -142,13 +151,45 @@ def read_held_state(disk: Disk, path: str) -> tuple[HeldState, KeyValueMachine]:
         last_index=last_index,
         last_term=last_term,
         term=max(term, last_term),
-        key_count=sum(1 for _ in machine.lasting_items()),
+        key_count=is_kept.count(True),
+        left_out_count=is_kept.count(False),
+        lease_ages_ms=_lease_ages_ms(read_ages(disk, directory, identity), file, applied, machine),
         level=level,
         longest_ttl_ms=longest_ttl_ms,
         damage=damage,
         failed=failed,
     )
     return held, machine
+
+
+def kept_items(held: HeldState, machine: KeyValueMachine) -> Iterator[Item]:
+    """Yield the keys that a new cluster keeps, in their order."""
+    for item in map(kept_item, machine.all_keys()):
+        if isinstance(item, ExpiringItem):
+            age_ms = held.lease_ages_ms.get(item.lease, 0)
+            yield replace(item, left_ms=max(1, item.left_ms - age_ms))
+        elif item is not None:
+            yield item
+
+
+def _lease_ages_ms(
+    stored: StoredAges | None,
+    file: SnapshotReader | None,
+    entries: Sequence[LogEntry],
+    machine: KeyValueMachine,
+) -> dict[int, int]:
+    """Return the ages that this node would count if it started now and led the next term."""
+    if stored is None or not machine.newest_long_lease:
+        return {}
+    log = RaftLog(entries, None if file is None else file.meta)
+    ages = LeaseAges(stored, log, now_us=0)
+    election = LogEntry(index=log.last_index + 1, term=log.term_at(log.last_index) + 1)
+    for entry in (*entries, election):
+        ages.applied(entry, machine, now_us=0)
+    return {
+        lease: max(0, -ages.counted_from_us(lease)) // 1000
+        for lease in filter(machine.is_long_lease, machine.lease_ttls())
+    }
 
 
 def _newest_valid_snapshot(

@@ -1,16 +1,18 @@
 """The state with which a cluster begins that continues another one, as the blocks of a snapshot.
 
-It has the keys of the earlier cluster with their revisions, and no client sessions, leases or
-locks. Programs may still trust locks that they got from the earlier cluster. So one lease that
-nobody can renew holds all locks, until no such lock can be trusted any more.
+It has the keys of the earlier cluster with their revisions, and none of its client sessions, leases
+or locks. Keys that were written with a time to live get new leases, for the time that was left.
+Programs may still trust locks that they got from the earlier cluster. So one lease that nobody can
+renew holds all locks, until no such lock can be trusted any more.
 """
 
 import zlib
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from itertools import islice
 
 from raftpi.command import Item
-from raftpi.coordination import FIRST_LEVEL
+from raftpi.coordination import FIRST_LEVEL, KeyChange, LeasedKey
 from raftpi.errors import ProtocolError
 from raftpi.kv.leases import USUAL_TTL_MS, Lease
 from raftpi.kv.snapshot import BLOCK_COUNT
@@ -32,10 +34,45 @@ CLOCK_PERCENT = 95
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ExpiringItem(Item):
+    """A key that was written with a time to live, of which at most `left_ms` is left.
+
+    The keys with the same `lease` end together.
+    """
+
+    lease: int
+    left_ms: int
+
+
+def kept_item(found: KeyChange) -> Item | None:
+    """Return what a new cluster keeps of a key: nothing if a program renews its lease."""
+    key, value, revision = found.key, found.value, found.revision
+    if value is None:
+        return None
+    if not isinstance(found, LeasedKey):
+        return Item(key=key, value=value, revision=revision)
+    if not found.ttl_ms:
+        return None
+    return ExpiringItem(
+        key=key, value=value, revision=revision, lease=found.lease, left_ms=found.ttl_ms
+    )
+
+
+def leases_of(items: Iterable[Item]) -> dict[int, int]:
+    """Return the milliseconds that are left of each lease of these keys."""
+    left_ms: dict[int, int] = {}
+    for item in items:
+        if isinstance(item, ExpiringItem):
+            left_ms[item.lease] = max(item.left_ms, left_ms.get(item.lease, 0))
+    return left_ms
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LastingState:
     """What a new cluster takes over from an earlier one.
 
-    - `items`: the keys that belonged to no lease, in their order
+    - `items`: the keys, in their order
+    - `leases`: what `leases_of` returns for them
     - `revision`: the highest known log index of the earlier cluster
     - `level`: its feature level
     - `longest_ttl_ms`: see `LeaseTable`; 0 if it is unknown
@@ -45,6 +82,7 @@ class LastingState:
     revision: int
     level: int = FIRST_LEVEL
     longest_ttl_ms: int = 0
+    leases: Mapping[int, int] = field(default_factory=dict)
 
 
 def first_blocks(
@@ -54,7 +92,7 @@ def first_blocks(
 
     `settings` and `election_max_us` are those of the new cluster, see `KeyValueMachine.configure`.
     Raise ProtocolError if the keys are not in their order, or one has a revision above
-    `state.revision`.
+    `state.revision` or an unknown lease.
     """
     number = previous_crc = 0
 
@@ -76,20 +114,30 @@ def first_blocks(
             all_locks_lease=lease,
         )
     )
+    # With new ids, a program that still renews a lease of the earlier cluster learns of its loss.
+    new_ids = dict(zip(state.leases, range(index - len(state.leases), index), strict=True))
+    leases = (
+        (new_ids[old], Lease(left_ms, ends_with_keys=True)) for old, left_ms in state.leases.items()
+    )
+    while part := tuple(islice(leases, BLOCK_COUNT)):
+        yield packed(LeasesPart(leases=part))
     if lease:
         ttl_ms = locks_held_ms(state.longest_ttl_ms, election_max_us)
         yield packed(LeasesPart(leases=((lease, Lease(ttl_ms, is_renewable=False)),)))
     count = 0
     for items in _parts(state):
         count += len(items)
+        ids = [new_ids[item.lease] if isinstance(item, ExpiringItem) else 0 for item in items]
         yield packed(
             ItemsPart(
                 keys=tuple([item.key for item in items]),
                 entries=tuple([(item.value, item.revision) for item in items]),
+                leases=tuple(ids) if any(ids) else (),
             )
         )
+    lease_count = len(new_ids) + (lease > 0)
     yield packed(
-        StateTrailer(session_count=0, result_count=0, item_count=count, lease_count=int(lease > 0))
+        StateTrailer(session_count=0, result_count=0, item_count=count, lease_count=lease_count)
     )
 
 
@@ -111,6 +159,10 @@ def _parts(state: LastingState) -> Iterator[list[Item]]:
             raise ProtocolError(f"the key {item.key!r} does not come after {last!r}")
         if not 1 <= item.revision <= state.revision:
             raise ProtocolError(f"the key {item.key!r} has the invalid revision {item.revision}")
+        if isinstance(item, ExpiringItem) and (
+            item.lease not in state.leases or state.level == FIRST_LEVEL
+        ):
+            raise ProtocolError(f"the key {item.key!r} has the unknown lease {item.lease}")
         last = item.key
         items.append(item)
         size_bytes += len(item.key) + len(item.value) + KEY_OVERHEAD_BYTES

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from raftpi.coordination import KeyChange, LockState, Watch, Watched
+from raftpi.coordination import KeyChange, LeasedKey, LockState, Watch, Watched
 from raftpi.kv.store import ANSWER_BYTES, ANSWER_ITEMS, ITEM_OVERHEAD_BYTES
 from raftpi.kv.validation import PUT_KEY, PUT_VALUE, parse_puts
 
@@ -32,14 +32,15 @@ WrittenKey = tuple[int, bytes, bytes | None]
 class _Changes(NamedTuple):
     """Changes in their order.
 
-    `is_expired`: the keys were deleted because their lease ended. `is_leased`: those that were
-    written belong to a lease.
+    `is_expired`: the keys were deleted because their lease ended. Those that were written belong
+    to `lease`, unless it is 0. `ttl_ms`: see `LeasedKey`.
     """
 
     keys: Sequence[WrittenKey]
     locks: Sequence[LockState] = ()
     is_expired: bool = False
-    is_leased: bool = False
+    lease: int = 0
+    ttl_ms: int = 0
 
 
 class History:
@@ -92,12 +93,13 @@ class History:
         locks: Sequence[LockState] = (),
         *,
         is_expired: bool = False,
-        is_leased: bool = False,
+        lease: int = 0,
+        ttl_ms: int = 0,
     ) -> None:
         """Add the changes of commands. There must be at least one change."""
         size_bytes = sum([len(key) + len(value or b"") for _, key, value in keys])
         last_revision = keys[-1][0] if keys else locks[-1].revision
-        changes = _Changes(keys, locks, is_expired, is_leased)
+        changes = _Changes(keys, locks, is_expired, lease, ttl_ms)
         self._steps.append((last_revision, size_bytes, changes))
         self._size_bytes += size_bytes
         self._count += len(keys) + len(locks)
@@ -217,9 +219,14 @@ def _wanted(watch: Watch, steps: Sequence[_Changes]) -> Iterator[Any]:
                 if lock.revision > after and is_wanted:
                     yield lock
             continue
-        is_hidden = watch.lasting and changes.is_leased
+        lease, ttl_ms = changes.lease, changes.ttl_ms
+        is_hidden = watch.lasting and lease
         for revision, key, value in changes.keys:
-            if revision > after and _fits(key, name, is_exact):
+            if revision <= after or not _fits(key, name, is_exact):
+                continue
+            if lease and watch.with_leases and value is not None:
+                yield LeasedKey(key=key, value=value, revision=revision, lease=lease, ttl_ms=ttl_ms)
+            else:
                 yield KeyChange(
                     key=key,
                     value=None if is_hidden else value,

@@ -6,6 +6,7 @@ All records are immutable, so a snapshot can keep those of its moment while comm
 from bisect import bisect_left, bisect_right, insort
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import islice
 from typing import NamedTuple
 
 from raftpi.coordination import LockState
@@ -227,6 +228,16 @@ class LeaseTable:
     def locks_of(self, lease: int) -> Collection[bytes]:
         """Return the names of the locks that a lease holds or waits for, in any order."""
         return self._locks_of.get(lease, ())
+
+    def ids_after(self, after: int, count: int) -> list[int]:
+        """Return the first `count` ids of leases that are above `after`."""
+        later = (lease for lease in self.leases.keys_from_shard_of(after) if lease > after)
+        return list(islice(later, count))
+
+    def ttl_of_keys_ms(self, lease: int) -> int:
+        """Return the time to live of an existing lease that was granted for keys, otherwise 0."""
+        terms = self.leases[lease]
+        return terms.ttl_ms if terms.ends_with_keys else 0
 
     def take_changes(self) -> tuple[list[tuple[int, int]], list[int]]:
         """Return the leases granted since the last call, with their time to live in microseconds.

@@ -57,6 +57,11 @@ class ShardedDict(MutableMapping[Key, Value]):
         if not self._shards[number]:
             self._take_shard(number)
 
+    def keys_from_shard_of(self, key: Key) -> Iterator[Key]:
+        """Iterate over the keys, without the shards that have a lower number than this key's."""
+        first = self._shard_of(key)
+        return chain.from_iterable(keys for number, keys in self._shards.items() if number >= first)
+
     def copy(self) -> Self:
         """Return a copy. Each shard is only copied when it changes."""
         other = type(self)(self._shard_of)

@@ -32,6 +32,9 @@ class _WithoutLeases:
     def lease_names(self, lease: int) -> None:
         return None
 
+    def leases_after(self, after: int) -> list[int]:
+        return []
+
     def describe_lease(self, query: DescribeLease) -> None:
         return None
 

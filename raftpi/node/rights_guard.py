@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 from raftpi.command import Get, unpack_command, unpack_query
 from raftpi.coordination import (
-    LEASE_QUERY_START,
+    ANY_LEASE_QUERY_START,
     ClientCommand,
     DescribeLease,
     EndLease,
@@ -205,7 +205,7 @@ def _check_command(command: bytes, rights: Rights) -> int:
 
 def _checked_query(query: bytes, rights: Rights) -> bytes:
     """Return the query to answer. Raises PermissionDenied and ProtocolError."""
-    is_about_lease = query.startswith(LEASE_QUERY_START)
+    is_about_lease = query.startswith(ANY_LEASE_QUERY_START)
     parsed = unpack_lease_query(query) if is_about_lease else unpack_query(query)
     if parsed == _REVISION_QUERY and not rights.may_read(b"?") and not rights.is_empty:
         return EMPTY_QUERY

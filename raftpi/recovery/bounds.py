@@ -1,6 +1,6 @@
 """What an earlier cluster may have given to programs, as far as anybody still knows."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from raftpi.command import Item
@@ -32,10 +32,11 @@ class Bounds:
     voters: tuple[tuple[int, str], ...] = ()
     unread: tuple[str, ...] = ()
 
-    def state_with(self, items: Iterable[Item]) -> LastingState:
+    def state_with(self, items: Iterable[Item], leases: Mapping[int, int]) -> LastingState:
         """Return the state with which a new cluster begins: these keys, within these bounds."""
         return LastingState(
             items=items,
+            leases=leases,
             revision=self.min_revision,
             level=self.level,
             longest_ttl_ms=self.longest_ttl_ms,

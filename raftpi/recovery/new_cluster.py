@@ -39,6 +39,10 @@ from raftpi.storage.wal_writer import LogState, make_segment
 # writes a second.
 UNKNOWN_ENTRY_COUNT = RECOVERED_INDEX_STEP // 4
 EXACT_NUMBERS_END = 1 << 53
+# The dates from 2026 to 2059 fill the third quarter of a step. Never change these numbers: a later
+# restore must begin higher than an earlier one, also with another release.
+FIRST_DATE_S = 1_767_225_600
+INDEXES_PER_S = 256
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,6 +73,7 @@ def found_cluster(
     term: int,
     new_id: Callable[[], int],
     earlier: Sequence[int] = (),
+    date_s: float = 0,
 ) -> NewCluster:
     """Replace the data directory at `path` by that of a new cluster with this node alone.
 
@@ -80,6 +85,7 @@ def found_cluster(
     - `term`: the highest known term of that cluster, at least 1.
     - `new_id` returns a new random number from 1 to 2**64 - 1 each time.
     - `earlier`: the ids of further clusters whose members must stop when they meet the new one.
+    - `date_s`: see `first_index`.
 
     Everything is durable when this returns. After an interruption, `finish_cluster` must be called.
 
@@ -101,7 +107,8 @@ def found_cluster(
                 check_owner(directory, found.identity, node_id, name)
                 replaced.append(found.identity.cluster_id)
         identity = Identity(replica_id=new_id(), node_id=node_id, name=name, cluster_id=new_id())
-        index = first_index(max(state.revision, _newest_snapshot(disk, directory)), new_id())
+        known_index = max(state.revision, _newest_snapshot(disk, directory))
+        index = first_index(known_index, new_id(), date_s)
         replaced = [*(one for one in earlier if one not in replaced), *replaced]
         configuration = replace(
             before,
@@ -127,18 +134,18 @@ def found_cluster(
     return replace(made, lock_pause_ms=pause_ms)
 
 
-def first_index(known_index: int, random_number: int) -> int:
+def first_index(known_index: int, random_number: int, date_s: float = 0) -> int:
     """Return where the log of a cluster begins that continues one with this highest known index.
 
-    It is a random place in the first half of the next step. The step depends on `known_index`
-    alone, because a client ignores a cluster of a lower step than it has seen. The place is random,
-    so that two clusters from one backup most likely give different revisions. The date would not do
-    that: a board without a clock starts with the same one from each new SD card.
+    It is in the next step. The step depends on `known_index` alone, because a client ignores a
+    cluster of a lower step than it has seen. So two clusters from one backup are in the same step,
+    and the date decides their order: the later cluster begins above all revisions of the earlier
+    one, unless that had more than INDEXES_PER_S entries a second on average.
+
+    `date_s` is in seconds since 1970, or 0 if it is unknown. Without a usable date, the place is a
+    random one in the first half of the step, as with 0.9.0. All dates are above that half.
 
     Raises Refused if revisions would come close to the end of JavaScript's exact numbers.
-
-    After 100 million writes in each of two clusters of one step, the chance that they share a
-    revision is about 1 in 2,700.
     """
     step = (known_index + UNKNOWN_ENTRY_COUNT) // RECOVERED_INDEX_STEP + 1
     if (step + 1) * RECOVERED_INDEX_STEP > EXACT_NUMBERS_END:
@@ -146,7 +153,11 @@ def first_index(known_index: int, random_number: int) -> int:
             f"the revision {known_index} is too high: new ones would reach 2^53, which is the end "
             "of exact numbers in JavaScript. Nothing was changed"
         )
-    return step * RECOVERED_INDEX_STEP + random_number % (RECOVERED_INDEX_STEP // 2)
+    half = RECOVERED_INDEX_STEP // 2
+    place = half + int((date_s - FIRST_DATE_S) * INDEXES_PER_S)
+    if not half <= place < RECOVERED_INDEX_STEP - UNKNOWN_ENTRY_COUNT:
+        place = random_number % half
+    return step * RECOVERED_INDEX_STEP + place
 
 
 def finish_cluster(disk: Disk, path: str) -> NewCluster | None:

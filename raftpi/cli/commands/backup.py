@@ -4,15 +4,16 @@ import os
 import stat
 import sys
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import count as numbers
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Protocol
 
 from raftpi.cli.connection import config_path, connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
-from raftpi.cli.output import counted_keys, print_json, print_line, print_note, shown
+from raftpi.cli.output import counted_keys, left_out_note, print_json, print_line, print_note, shown
 from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import has_config
@@ -32,8 +33,10 @@ from raftpi.recovery.backup_file import (
 )
 from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
 from raftpi.status import NodeStatus
+from raftpi.system.date import current_date
 from raftpi.system.durable_file import new_file, rename_to_free, sync_directory_if_possible
 from raftpi.system.portable import drop_cached_pages
+from raftpi.system.wording import join_names
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -43,6 +46,8 @@ if TYPE_CHECKING:
 STANDARD = "-"  # standard input or output instead of a file
 # How often all keys are read once more if too much was written meanwhile.
 AGAIN_COUNT = 3
+# Nodes of this release do not tell which keys have a time to live.
+RELEASE_WITHOUT_TTLS = "0.9.0"
 
 
 # --- backup ---------------------------------------------------------------------------------
@@ -70,12 +75,14 @@ def backup(arguments: "Namespace") -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Saved:
-    """A backup that was written, with `count` keys."""
+    """A backup that was written, with `count` keys. `earlier` has what `path` had before."""
 
     path: Path
     header: BackupHeader
     count: int
     size_bytes: int
+    left_out_count: int
+    earlier: Path | None = None
 
 
 def _backup_to_stream(arguments: "Namespace", name: str, stream: IO[bytes]) -> int:
@@ -88,7 +95,13 @@ def _backup_to_stream(arguments: "Namespace", name: str, stream: IO[bytes]) -> i
         found = os.fstat(stream.fileno())
         if not os.path.samestat(found, os.fstat(1)):
             path = Path(name).resolve()
-            saved = Saved(path=path, header=header, count=count, size_bytes=found.st_size)
+            saved = Saved(
+                path=path,
+                header=header,
+                count=count,
+                size_bytes=found.st_size,
+                left_out_count=len(keys.left_out),
+            )
             _print_result(arguments, saved)
             return 0
     print_note(f"{counted_keys(count)} of revision {header.revision} written")
@@ -153,11 +166,13 @@ def _print_result(
             {
                 "file": str(saved.path),
                 "keys": saved.count,
+                "left_out": saved.left_out_count,
                 "revision": saved.header.revision,
                 "bytes": saved.size_bytes,
                 "deleted": [str(path) for path in deleted],
                 "damaged": [str(path) for path in damaged],
                 "foreign": [str(path) for path in foreign],
+                "earlier": saved.earlier and str(saved.earlier),
             }
         )
     else:
@@ -165,6 +180,11 @@ def _print_result(
         print_line(f"{saved.path}: {keys} of revision {saved.header.revision}, {size}")
         for path in deleted:
             print_line(f"deleted {path}")
+    if saved.earlier:
+        print_note(
+            f"the earlier file is now {saved.earlier}, because it is not an older backup of this "
+            "cluster"
+        )
     for path in damaged:
         print_note(f"{path} is damaged, and does not count as a copy")
     if foreign:
@@ -211,12 +231,15 @@ def _save(
 ) -> Saved:
     """Write a backup that gets its name once it is on disk and was read back.
 
-    It replaces `path`, or with `names` takes the first of them that is free in that directory.
+    It becomes `path`, or with `names` takes the first of them that is free in that directory.
     Then root gives it to the owner of the directory.
     """
+    earlier = None
 
     def rename(finished: Path) -> None:
-        nonlocal path
+        nonlocal path, earlier
+        if names is None and not _may_replace(path, header):
+            earlier = rename_to_free(path, _names_for_earlier(path))
         path = finished.replace(path) if names is None else rename_to_free(finished, names)
 
     with KeySpool(roomier_directory(str(path.parent))) as keys:
@@ -236,7 +259,34 @@ def _save(
             KeyFile(file, str(path))
     if found.st_mode & (stat.S_IRGRP | stat.S_IROTH):
         print_note(f"other users can read {path}: its file system does not store permissions")
-    return Saved(path=path, header=header, count=count, size_bytes=found.st_size)
+    return Saved(
+        path=path,
+        header=header,
+        count=count,
+        size_bytes=found.st_size,
+        left_out_count=len(keys.left_out),
+        earlier=earlier,
+    )
+
+
+def _may_replace(path: Path, header: BackupHeader) -> bool:
+    """Return whether a file is missing, empty, or an older whole backup of the same cluster."""
+    try:
+        with path.open("rb") as file:
+            old = KeyFile(file, str(path))
+    except FileNotFoundError:
+        return True
+    except (OSError, RaftpiError):
+        return False
+    if old.header is None:
+        return old.is_empty
+    return old.header.cluster_id == header.cluster_id and old.header.revision <= header.revision
+
+
+def _names_for_earlier(path: Path) -> Iterator[str]:
+    """Yield names like keys.earlier-1.jsonl.gz, which keep the file's type."""
+    ending = "".join(one for one in path.suffixes[-2:] if one in (".jsonl", ".gz"))
+    return (f"{path.name.removesuffix(ending)}.earlier-{one}{ending}" for one in numbers(1))
 
 
 def _write(file: IO[bytes], header: BackupHeader, keys: Iterable[Item], is_compressed: bool) -> int:
@@ -257,14 +307,30 @@ class KeySink(Protocol):
     def take(self, change: KeyChange, /) -> None: ...
 
 
-def _read_all(arguments: "Namespace", keys: KeySink) -> BackupHeader:
-    """Read all keys that belong to no lease, and return what a backup says of them."""
+def _read_all(arguments: "Namespace", keys: KeySpool) -> BackupHeader:
+    """Read the keys of a backup, say how many are left out, and return what it says of them."""
     with connect(arguments) as client:
         statuses = statuses_with_data(client)
-        revision = read_lasting(arguments, client, statuses, keys)
+        old = [status.name for status in statuses if status.version == RELEASE_WITHOUT_TTLS]
+        if old:
+            revision = read_keys(arguments, client, statuses, keys, lasting=True)
+        else:
+            revision = _from_any_node(
+                arguments, statuses, keys, lambda node: client._read_for_backup(node, keys.take)
+            )
         # The level may have been raised meanwhile.
         statuses += [one for one in client.status() if one.cluster_id == statuses[0].cluster_id]
-    return header_of(statuses, revision, made=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()))
+    if keys.left_out and old:
+        print_note(
+            f"keys with a time to live or a lease are left out: {len(keys.left_out)}. To save "
+            f"those with a time to live, upgrade {join_names(old)}"
+        )
+    elif keys.left_out:
+        print_note(left_out_note(len(keys.left_out)))
+    now = current_date()
+    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now.time_s))
+    header = header_of(statuses, revision, made=made)
+    return replace(header, has_ttls=keys.has_ttls(), is_clock_synchronised=now.is_synchronised)
 
 
 def statuses_with_data(client: "Client") -> list[NodeStatus]:
@@ -279,14 +345,31 @@ def statuses_with_data(client: "Client") -> list[NodeStatus]:
     return [status for status in statuses if status.cluster_id == cluster_id]
 
 
-def read_lasting(
+def read_keys(
     arguments: "Namespace",
     client: "Client",
     statuses: Sequence[NodeStatus],
     keys: KeySink,
     prefix: bytes = b"",
+    *,
+    lasting: bool,
 ) -> int:
-    """Read the keys that belong to no lease from one node, and return their revision.
+    """Read keys from one node, and return their revision. See `Client.read_node`."""
+    return _from_any_node(
+        arguments,
+        statuses,
+        keys,
+        lambda node: client.read_node(node, keys.take, prefix, lasting=lasting),
+    )
+
+
+def _from_any_node(
+    arguments: "Namespace",
+    statuses: Sequence[NodeStatus],
+    keys: KeySink,
+    read: Callable[[int], int],
+) -> int:
+    """Call `read` with the id of one node after the other, and return its first result.
 
     Followers are asked first, and of these the one on this machine.
     """
@@ -297,7 +380,7 @@ def read_lasting(
         status = order.pop(0)
         keys.clear()
         try:
-            return client.read_node(status.id, keys.take, prefix, lasting=True)
+            return read(status.id)
         except PermissionDenied:
             raise
         except (Refused, Timeout, Unavailable) as error:
@@ -324,7 +407,7 @@ def export(arguments: "Namespace") -> int:
             if arguments.stale:
                 read_stale(client, keys.take, prefix, lasting=True)
             else:
-                read_lasting(arguments, client, statuses_with_data(client), keys, prefix)
+                read_keys(arguments, client, statuses_with_data(client), keys, prefix, lasting=True)
         _print_lines(keys, prefix, is_stale=arguments.stale)
     return 0
 

@@ -11,15 +11,19 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, TYPE_CHECKING, cast
 
-from raftpi.cli.commands.backup import STANDARD, read_lasting, statuses_with_data
+from raftpi.cli.commands.backup import STANDARD, read_keys, statuses_with_data
 from raftpi.cli.connection import connect
+from raftpi.cli.expired_keys import UnexpiredKeys
 from raftpi.cli.key_spool import spool_directory
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note, repeatable, shown
-from raftpi.command import Delete, Put
+from raftpi.command import Delete, Item, Put
 from raftpi.coordination import TRANSACTION_COUNT, KeyChange, Transaction
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
+from raftpi.kv.first_state import ExpiringItem
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.key_documents import AS_DETECTED, ImportOptions
 from raftpi.recovery.salvage import SeveralBackups
+from raftpi.system.date import current_date
 from raftpi.text import common_prefix
 
 if TYPE_CHECKING:
@@ -43,15 +47,16 @@ def import_keys(arguments: "Namespace") -> int:
         raise UsageError(
             "--skip-damaged needs a line for each key, so it cannot be used with --object"
         )
-    with open_keys(
-        arguments.file, skips_damage=arguments.skip_damaged, is_object=arguments.object
-    ) as source:
+    if arguments.values == "base64" and arguments.skip_damaged:
+        raise UsageError("--skip-damaged is for backups and exports, not for --values base64")
+    options = ImportOptions(arguments.object, arguments.values or "", arguments.skip_leased)
+    with open_keys(arguments.file, skips_damage=arguments.skip_damaged, options=options) as source:
         return write_differences(arguments, source, (b"",))
 
 
 @contextmanager
 def open_keys(
-    name: str, *, skips_damage: bool = False, is_object: bool = False
+    name: str, *, skips_damage: bool = False, options: ImportOptions = AS_DETECTED
 ) -> Iterator[KeyFile]:
     """Open a file with keys, or standard input, and say what is skipped. See `KeyFile`."""
     with ExitStack() as stack:
@@ -68,7 +73,7 @@ def open_keys(
             copy = stack.enter_context(TemporaryFile(dir=spool_directory()))
             file = cast(IO[bytes], _SeekablePipe(file, copy))
         try:
-            source = KeyFile(file, name, skips_damage=skips_damage, is_object=is_object)
+            source = KeyFile(file, name, skips_damage=skips_damage, options=options)
         except SeveralBackups:
             raise
         except Refused as damage:
@@ -113,13 +118,19 @@ def write_differences(
 
     All keys of the file are checked before. `deletes_others`: delete the keys that are not in it.
     """
-    wanted = _WantedKeys(source, prefixes)
+    unexpired = UnexpiredKeys(source, current_date())
+    wanted = _WantedKeys(source, unexpired, prefixes)
     for note in source.notes:
         print_note(note)
+    _check_prefixes(prefixes, wanted.digests, unexpired.report(prefixes))
     with connect(arguments) as client:
         if wanted.digests or deletes_others:
             names = prefixes if deletes_others else wanted.digests
-            _compare(arguments, client, wanted, names)
+            # Only a backup says that a key is lasting. In other files, the value alone counts.
+            if source.header is not None:
+                _compare(arguments, client, wanted, names, lasting=True)
+            if source.header is None or wanted.expiring:
+                _compare(arguments, client, wanted, names, lasting=False)
         written = wanted.digests.keys() - wanted.present
         deleted = sorted(key for key in wanted.others if key.startswith(prefixes))
         deleted = deleted if deletes_others else []
@@ -130,9 +141,8 @@ def write_differences(
             wanted.check_sizes(client)
         writer = _KeyWriter(client)
         try:
-            for key, value in wanted.pairs() if written else ():
-                if key in written:
-                    writer.add(Put(key=key, value=value))
+            if written:
+                _put_all(writer, wanted, written)
             for key in deleted:
                 writer.add(Delete(key=key))
             writer.flush()
@@ -152,23 +162,46 @@ def write_differences(
         if not written and not deleted:
             text = "nothing to do: all keys are there already"
             if not wanted.digests:
-                begin = " or ".join(shown(prefix) for prefix in prefixes if prefix)
-                text = "nothing to do: the file has no keys" + (
-                    f" that begin with {begin}" if begin else ""
-                )
+                text = "nothing to do: there are no keys to write"
         print_line(text)
     return 0
 
 
+def _put_all(writer: "_KeyWriter", wanted: "_WantedKeys", keys: set[bytes]) -> None:
+    """Write these keys. The lasting ones come first, because they fit into large transactions."""
+    for key, value in wanted.pairs():
+        if key in keys and key not in wanted.expiring:
+            writer.add(Put(key=key, value=value))
+    for item in wanted.expiring_items() if keys & wanted.expiring else ():
+        if item.key in keys:
+            writer.use_lease(item.lease, item.left_ms)
+            writer.add(Put(key=item.key, value=item.value))
+    writer.use_lease(0, 0)
+
+
+def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> None:
+    """Raise UsageError for a prefix that no key of the file has: it is probably mistyped."""
+    for prefix in filter(None, prefixes):
+        if not any(key.startswith(prefix) for keys in found for key in keys):
+            raise UsageError(
+                f"the backup has no key that begins with {shown(prefix)}. Nothing was changed"
+            )
+
+
 def _compare(
-    arguments: "Namespace", client: "Client", wanted: "_WantedKeys", names: Collection[bytes]
+    arguments: "Namespace",
+    client: "Client",
+    wanted: "_WantedKeys",
+    names: Collection[bytes],
+    *,
+    lasting: bool,
 ) -> None:
     """Give `wanted` at least those keys of the cluster that begin with one of the names."""
     statuses = statuses_with_data(client)
 
     def read(prefix: bytes) -> None:
-        wanted.prefix = prefix
-        read_lasting(arguments, client, statuses, wanted, prefix)
+        wanted.prefix, wanted.reads_lasting = prefix, lasting
+        read_keys(arguments, client, statuses, wanted, prefix, lasting=lasting)
 
     try:
         _within_rights(names, read)
@@ -215,25 +248,29 @@ def _check_rights(client: "Client", names: Iterable[bytes]) -> None:
 class _WantedKeys:
     """The keys of a file with digests of their values, compared with those of the cluster.
 
-    `present` are those that the cluster has with the same value, and `others` its other keys.
-    `prefix` is being read.
+    `present` are those that the cluster has with the same value, and `others` its other lasting
+    keys. `expiring` are those with a time to live in the file. `prefix` is being read, and with
+    `reads_lasting` only its lasting keys.
     """
 
-    def __init__(self, source: KeyFile, prefixes: tuple[bytes, ...]) -> None:
+    def __init__(self, source: KeyFile, items: Iterable[Item], prefixes: tuple[bytes, ...]) -> None:
         """Read and check all keys of the file. Raises UsageError for the first mistake."""
         self.digests: dict[bytes, bytes] = {}
         self.present: set[bytes] = set()
         self.others: set[bytes] = set()
-        self.prefix = b""
+        self.expiring: set[bytes] = set()
+        self.prefix, self.reads_lasting = b"", False
         self._largest: Put | None = None
-        self._source = source
+        self._items, self._is_backup = items, source.header is not None
         self._values: list[bytes] = []
         size_bytes = 0
-        for item in source.items():
+        for item in items:
             if item.key in self.digests:
                 raise source.mistake(f"the key {shown(item.key)} is there twice")
             if item.key.startswith(prefixes):
                 self.digests[item.key] = _digest(item.value)
+                if isinstance(item, ExpiringItem):
+                    self.expiring.add(item.key)
                 size_bytes += sys.getsizeof(item.value)
                 if size_bytes <= KEPT_BYTES:
                     self._values.append(item.value)
@@ -246,15 +283,28 @@ class _WantedKeys:
         """Yield at least the wanted keys, with their values."""
         if self._values:
             return zip(self.digests, self._values, strict=True)
-        return ((item.key, item.value) for item in self._source.items())
+        return ((item.key, item.value) for item in self._items)
+
+    def expiring_items(self) -> Iterator[ExpiringItem]:
+        """Yield at least the wanted keys that have a time to live."""
+        return (item for item in self._items if isinstance(item, ExpiringItem))
 
     def clear(self) -> None:
         """Forget the keys of the cluster that begin with `prefix`."""
         for keys in (self.present, self.others):
-            keys.difference_update([key for key in keys if key.startswith(self.prefix)])
+            read = [key for key in keys if key.startswith(self.prefix) and self._is_compared(key)]
+            keys.difference_update(read)
+
+    def _is_compared(self, key: bytes) -> bool:
+        """Return whether the present read decides on this key."""
+        if self.reads_lasting:
+            return True
+        return key in (self.expiring if self._is_backup else self.digests)
 
     def take(self, change: KeyChange) -> None:
         """Compare a key of the cluster. See `Client.read_node`."""
+        if not self._is_compared(change.key):
+            return
         digest = self.digests.get(change.key)
         keys = self.others if digest is None else self.present
         if change.value is not None and digest in (None, _digest(change.value)):
@@ -292,6 +342,13 @@ class _KeyWriter:
         self._batch: list[Put | Delete] = []
         self._size_bytes = 0
         self._limit_count = TRANSACTION_COUNT
+        self._lease = self._ttl_ms = 0
+
+    def use_lease(self, lease: int, ttl_ms: int) -> None:
+        """Give the next keys this time to live, or none with 0. Those of a lease stay together."""
+        if (lease, ttl_ms) != (self._lease, self._ttl_ms):
+            self.flush()
+            self._lease, self._ttl_ms = lease, ttl_ms
 
     def add(self, operation: Put | Delete) -> None:
         """Run this operation, soon or with `flush`. Raises the exceptions of `Client.submit`."""
@@ -308,9 +365,10 @@ class _KeyWriter:
         self._run(batch)
 
     def _run(self, batch: list[Put | Delete]) -> None:
+        transaction = Transaction(operations=tuple(batch), ttl_ms=self._ttl_ms)
         if len(batch) > 1:
             try:
-                self._client.submit_command(Transaction(operations=tuple(batch)))
+                self._client.submit_command(transaction)
             except Refused:
                 # This cluster allows only smaller ones, or none before `raftpi upgrade finish`. If
                 # there is another reason, the first single operation says it.
@@ -318,6 +376,8 @@ class _KeyWriter:
                 self._run(batch[:half])
                 self._run(batch[half:])
                 return
+        elif batch and self._ttl_ms:
+            self._client.submit_command(transaction)
         elif batch:
             self._client.submit(batch[0])
         self.done_count += len(batch)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.connection import config_path
 from raftpi.cli.new_cluster import changing, given_bounds, new_id, origin_note, start_and_print
 from raftpi.cli.other_boards import OtherBoards, ask_others, named_lost, same_command
-from raftpi.cli.output import columns, print_json, print_line, print_note, repeatable
+from raftpi.cli.output import columns, left_out_note, print_json, print_line, print_note, repeatable
 from raftpi.cli.target import ConfiguredTarget, find_place, find_target
 from raftpi.client.find_cluster import ClusterEndpoints, has_config
 from raftpi.coordination import FIRST_LEVEL
@@ -37,6 +37,7 @@ from raftpi.recovery.second_cluster import check_no_new_cluster
 from raftpi.status import NodeStatus
 from raftpi.storage.directory import PREPARED, DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk, lock_holder
+from raftpi.system.date import current_date
 from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
@@ -209,7 +210,11 @@ def _make(
     require_safe(*boards.not_off(list(boards.probes) if target.is_in_pod else lost, command))
     bounds = highest(bounds, bounds_in(RealDisk(), target.other_data))
     with changing(target):
-        made = recover_cluster(RealDisk(), target, survey, bounds=bounds, new_id=new_id)
+        made = recover_cluster(
+            RealDisk(), target, survey, bounds=bounds, new_id=new_id, date_s=current_date().time_s
+        )
+    if best.left_out_count:
+        print_note(left_out_note(best.left_out_count))
     note = origin_note(best.key_count, best.path, best.level, made)
     return start_and_print(arguments, target, made, note)
 

@@ -5,19 +5,21 @@ command does, while the simulated cluster goes on.
 """
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from io import BytesIO
 
-from raftpi.client.core import cluster_calls, key_value_calls, state_calls
+from raftpi.client.core import cluster_calls, key_value_calls, lease_calls, state_calls
 from raftpi.client.core.caller import Steps, T
-from raftpi.command import Item
-from raftpi.coordination import KeyChange
+from raftpi.command import Put
+from raftpi.coordination import KeyChange, Transaction
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.fsck.held_state import read_held_state
 from raftpi.fsck.repair import check_directory_state, set_aside
+from raftpi.kv.first_state import kept_item, leases_of
 from raftpi.raft.configuration import Configuration
 from raftpi.recovery.backup_file import KeyFile, header_of, write_backup
 from raftpi.recovery.bounds import Bounds
-from raftpi.recovery.new_cluster import NewCluster
+from raftpi.recovery.new_cluster import FIRST_DATE_S, NewCluster
 from raftpi.recovery.recover import recover_cluster, survey_directories
 from raftpi.recovery.rejoin import check_set_aside, is_temporary, next_step
 from raftpi.recovery.restore import restore_backup
@@ -52,6 +54,11 @@ class Operator:
         """Try to write a key."""
         self._run(lambda caller: key_value_calls.put(caller, key, value, None, self._timeout_us))
 
+    def put_expiring(self, key: bytes, ttl_us: int) -> None:
+        """Try to write a key with a time to live."""
+        write = Transaction(operations=(Put(key=key, value=b""),), ttl_ms=ttl_us // 1_000)
+        self._run(lambda caller: lease_calls.run_command(caller, write, self._timeout_us))
+
     def finish_upgrade(self) -> None:
         """Try to raise the feature level."""
         self._run(lambda caller: cluster_calls.finish_upgrade(caller, self._timeout_us))
@@ -73,23 +80,15 @@ class Operator:
         if not statuses:
             return None
         keys: dict[bytes, KeyChange] = {}
-        revision = yield from state_calls.read_node(
+        revision = yield from state_calls.read_for_backup(
             caller,
             self._rng.pick(statuses).id,
             lambda change: keys.__setitem__(change.key, change),
-            b"",
             timeout_us,
-            exact=False,
-            lasting=True,
-            stale=False,
         )
         statuses += yield from cluster_calls.status(caller, timeout_us)
-        header = header_of(statuses, revision, made="")
-        items = [
-            Item(key=key, value=change.value, revision=change.revision)
-            for key, change in sorted(keys.items())
-            if change.value is not None
-        ]
+        items = [item for key in sorted(keys) if (item := kept_item(keys[key]))]
+        header = replace(header_of(statuses, revision, made=""), has_ttls=bool(leases_of(items)))
         file = BytesIO()
         write_backup(file, header, items)
         self.note(f"has a backup of revision {revision}, feature level {header.level}")
@@ -112,9 +111,11 @@ class Operator:
             _target(board),
             header=backup.header,
             items=backup.items(),
+            leases=leases_of(backup.items()),
             settings=settings,
             bounds=bounds,
             new_id=self._rng.new_id,
+            date_s=self._date_s(board),
         )
 
     def recover(
@@ -127,8 +128,17 @@ class Operator:
             list(disks), lambda name: read_held_state(disks[name], DIRECTORY)
         )
         return recover_cluster(
-            board.device.disk, _target(board), survey, bounds=bounds, new_id=self._rng.new_id
+            board.device.disk,
+            _target(board),
+            survey,
+            bounds=bounds,
+            new_id=self._rng.new_id,
+            date_s=self._date_s(board),
         )
+
+    def _date_s(self, board: SimulatedNode) -> float:
+        """Return the date by the clock of a board. Every second board has none."""
+        return FIRST_DATE_S + self._cluster.now_us / 1_000_000 if board.node_id % 2 else 0
 
     def set_aside(self, board: SimulatedNode) -> bool:
         """Set the data of a stopped board aside as `rejoin --force` does, unless that refuses."""

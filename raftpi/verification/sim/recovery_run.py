@@ -10,7 +10,7 @@ was set aside may be deleted, and single boards are switched on late with their 
 
 The operator may restore any earlier backup, even one of feature level 1. A cluster may be replaced
 again before it has granted its first lock. In addition, the run checks that
-- each backup and each new cluster has the right keys
+- each backup and each new cluster has the right keys, and none has lost time to live
 - revisions and tokens only grow, and a lock has one holder, across all clusters
 - each new cluster names all earlier ones that its backup and directories descend from, and stops
   their boards
@@ -26,7 +26,8 @@ from operator import itemgetter
 
 from raftpi.command import Item
 from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL
-from raftpi.fsck.held_state import read_held_state
+from raftpi.fsck.held_state import kept_items, read_held_state
+from raftpi.kv.first_state import ExpiringItem
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.bounds import Bounds, operator_bounds, set_aside_paths
 from raftpi.recovery.new_cluster import NewCluster
@@ -118,6 +119,8 @@ class RecoveryRun:
         for _ in range(self._plan.recovery_count):
             self._wait(ttl_us // 2)
             if self._rng.happens(0.4):
+                self._operator.put_expiring(b"expiring", ttl_us)
+                self._wait(ttl_us // 4)
                 self._back_up()
             # Otherwise the next cluster follows before this one has granted a lock.
             if self._rng.happens(0.7):
@@ -145,8 +148,8 @@ class RecoveryRun:
         assert backup.header is not None
         revision = backup.header.revision
         record = next(one for one in reversed(self._records) if one.first_index <= revision)
-        items = record.state_at(revision).lasting_items()
-        _compare(f"the backup of revision {revision}", list(backup.items()), items)
+        items, what = list(backup.items()), f"the backup of revision {revision}"
+        _compare(what, items, record.state_at(revision).kept_items(), self._checks.least_left_ms)
         self._backups.append((backup, items))
         return True
 
@@ -214,7 +217,7 @@ class RecoveryRun:
         if not index and not entries:
             return None
         last = (entries[-1].term, entries[-1].index) if entries else (record.term_at(index), index)
-        return (number, *last), record.state_at(index, entries).lasting_items()
+        return (number, *last), record.state_at(index, entries).kept_items()
 
     def _bounds(self, read: Sequence[SimulatedNode]) -> Bounds:
         """Return the bounds that the directories of these boards cannot know."""
@@ -234,7 +237,9 @@ class RecoveryRun:
     def _begin(self, board: SimulatedNode, made: NewCluster, items: list[Item]) -> None:
         """Check the new cluster on this board, and start it."""
         held, machine = read_held_state(board.device.disk, DIRECTORY)
-        _compare("the new cluster", list(machine.lasting_items()), items)
+        expected, items = items, list(kept_items(held, machine))
+        # These times to live are too short for stored ages, so a recovery keeps them whole.
+        _compare("the new cluster", items, expected, lambda _, left_ms: left_ms)
         assert held.configuration is not None
         if forgotten := self._replaced[made.cluster_id] - {*held.configuration.replaced_clusters}:
             raise Violation("split", f"the new cluster would not stop {min(forgotten):016x}")
@@ -380,6 +385,19 @@ def _needs_others(board: SimulatedNode) -> bool:
     return known is not None and known[1].voters() != (board.replica_id,)
 
 
-def _compare(what: str, found: Sequence[Item], expected: Sequence[Item]) -> None:
-    if found != expected:
+def _compare(
+    what: str,
+    found: Sequence[Item],
+    expected: Sequence[Item],
+    least_left_ms: Callable[[int, int], int],
+) -> None:
+    """`least_left_ms` returns the least time for the lease and the time of an expected key."""
+
+    def fits(one: Item, model: Item) -> bool:
+        if isinstance(one, ExpiringItem) and isinstance(model, ExpiringItem):
+            is_in_time = least_left_ms(model.lease, model.left_ms) <= one.left_ms <= model.left_ms
+            return is_in_time and replace(one, lease=model.lease, left_ms=model.left_ms) == model
+        return one == model
+
+    if len(found) != len(expected) or not all(map(fits, found, expected)):
         raise Violation("keys", f"{what} has {found}, and not {expected}")

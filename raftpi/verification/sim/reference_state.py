@@ -50,6 +50,7 @@ from raftpi.coordination import (
     pack_extended_result,
     unpack_extended,
 )
+from raftpi.kv.first_state import ExpiringItem
 from raftpi.kv.leases import UNKNOWN_HOLDER
 from raftpi.kv.sessions import Sessions
 from raftpi.kv.validation import MachineSettings, unpack_settings
@@ -134,7 +135,12 @@ class ReferenceState:
         self.index = self._sessions.horizon = index
         self.level = level
         for item in items:
-            self.keys[item.key] = StoredKey(item.value, item.revision, 0)
+            lease = 0
+            if isinstance(item, ExpiringItem):
+                lease = item.lease
+                record = LeaseRecord(ttl_ms=item.left_ms, ends_with_keys=True)
+                self.leases.setdefault(lease, record).keys.add(item.key)
+            self.keys[item.key] = StoredKey(item.value, item.revision, lease)
             self._note_key(KeyChange(key=item.key, value=item.value, revision=item.revision))
         if level > FIRST_LEVEL:
             # Its time to live is not modeled: if it is too short, a lock gets two holders.
@@ -166,13 +172,21 @@ class ReferenceState:
 
     # --- what clients may see -----------------------------------------------------------------
 
-    def lasting_items(self) -> list[Item]:
-        """Return the keys that belong to no lease, in their order."""
-        return [
-            Item(key=key, value=stored.value, revision=stored.revision)
-            for key, stored in sorted(self.keys.items())
-            if not stored.lease
-        ]
+    def kept_items(self) -> list[Item]:
+        """Return the keys that a new cluster keeps, in their order, with the whole time to live."""
+        items: list[Item] = []
+        for key, stored in sorted(self.keys.items()):
+            value, revision, lease = stored.value, stored.revision, stored.lease
+            if not lease:
+                items.append(Item(key=key, value=value, revision=revision))
+            elif self.leases[lease].ends_with_keys:
+                left_ms = self.leases[lease].ttl_ms
+                items.append(
+                    ExpiringItem(
+                        key=key, value=value, revision=revision, lease=lease, left_ms=left_ms
+                    )
+                )
+        return items
 
     def key_at(self, key: bytes, revision: int) -> KeyChange | None:
         """Return the change that a key had last at this revision, or None if it did not exist."""

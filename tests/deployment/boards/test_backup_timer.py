@@ -1,10 +1,11 @@
-"""A board that is never on at midnight gets its backups, with the real systemd."""
+"""The nightly backups with the real systemd: when they are made, and what they keep."""
 
 import pytest
 
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.by_hand import annas_board, install
+from tests.deployment.boards.deployment import Deployment
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mark.soak]
@@ -53,3 +54,48 @@ def test_each_boot_makes_a_backup_once_there_is_a_majority(bench: Bench) -> None
         board.run("systemctl", "start", SERVICE)
         assert copies(board) - before
         assert LAST_LESSON in copies(board)
+
+
+@pytest.fixture
+def new_bench(bench):
+    """Return three boards without raftpi, and leave them so."""
+    bench.down()
+    bench.up(3)
+    yield bench
+    bench.down()
+    bench.up(3)
+
+
+def test_a_key_with_a_ttl_survives_a_restore_and_a_recovery(new_bench, tmp_path):
+    deployment = Deployment(new_bench, tmp_path, timing="wifi")
+    deployment.use_variables({"raftpi_backup": DIRECTORY, "raftpi_web": False})
+    boards = new_bench.boards()
+    deployment.write_inventory({board.number: {"ansible_host": board.address} for board in boards})
+    first, *lost = boards
+
+    def play(playbook, *variables):
+        run = deployment.run_playbook(*(f"-e{one}" for one in variables), playbook=playbook)
+        assert run.exit_code == 0, run.printed[-6000:]
+
+    def raftpi(*words):
+        return first.run("raftpi", *words, "--timeout=50").strip()
+
+    def left_s():
+        assert raftpi("get", "door/tenant") == "4711"
+        return float(raftpi("ttl", "door/tenant"))
+
+    for board in boards:
+        deployment.install_recording_pins(board)
+    play("site.yml")
+    raftpi("put", "door/tenant", "4711", "--ttl", "300d")
+    before_s = left_s()
+    first.run("systemctl", "start", SERVICE)
+    nightly = tmp_path / "nightly.jsonl.gz"
+    nightly.write_bytes(first.path(f"{DIRECTORY}/{max(copies(first))}").read_bytes())
+    raftpi("delete", "door/tenant")
+
+    play("restore.yml", f"raftpi_backup_file={nightly}", "raftpi_replace_all_keys=true")
+    restored_s = left_s()
+    new_bench.cut_power(lost)
+    play("recover.yml", f"raftpi_lost={','.join(board.name for board in lost)}")
+    assert 299 * 86_400 < min(restored_s, left_s()) <= max(restored_s, left_s()) < before_s

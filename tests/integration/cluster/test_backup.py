@@ -1,6 +1,7 @@
 """Backups of a cluster while clients write, and what is made from them."""
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,6 +21,7 @@ from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.recovery import read_contents
 from tests.integration.cluster.acknowledged import AcknowledgedWrites
 from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -28,7 +30,7 @@ KEY_COUNT = 5_000
 
 
 def state_at(path: str, revision: int) -> dict[bytes, tuple[bytes, int]]:
-    """Return the keys without a lease at a revision, from the log of a stopped node."""
+    """Return the keys at a revision, from the log of a stopped node."""
     disk = RealDisk()
     directory = DataDirectory(disk, path)
     found = read_identity(disk, directory)
@@ -44,7 +46,7 @@ def state_at(path: str, revision: int) -> dict[bytes, tuple[bytes, int]]:
             machine.apply_extended(entry.index, entry.term, entry.command)
         elif entry.kind is EntryKind.COMMAND:
             machine.apply_all(entry.index, [entry.command])
-    return {item.key: (item.value, item.revision) for item in machine.lasting_items()}
+    return {item.key: (item.value, item.revision) for item in machine.all_keys()}
 
 
 def content_of(path: Path) -> tuple[int, dict[bytes, tuple[bytes, int]]]:
@@ -69,7 +71,7 @@ def changing(cluster: LocalCluster) -> Iterator[None]:
                 if number % 5 == 0:
                     client.delete(key)
                 elif number % 5 == 1:
-                    client.put(key, "leased", ttl_s=60)
+                    client.put(key, "leased", ttl_s=600)
                 else:
                     client.put(key, str(number))
 
@@ -142,3 +144,26 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     assert main(["export", "--directory", data]) == 0
     assert len(capsys.readouterr().out.splitlines()) == 5
     assert before == {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
+
+
+@pytest.mark.parametrize("way", ["restore", "recover"])
+def test_a_new_cluster_has_the_keys_with_the_time_that_was_left(three, tmp_path, capsys, way):
+    where, copy, ttl_s = ("--dir", str(three.directory)), str(tmp_path / "keys.jsonl"), 300 * 86_400
+    with Client(three.endpoints(), timeout_s=30) as client, client.lease(60) as lease:
+        began_s = time.monotonic()
+        client.put("tenant", "4711", ttl_s=ttl_s)
+        client.put("here", "pi1", lease=lease)
+        wait_until_whole(three)
+        wait_until(lambda: client.ttl("tenant").left_s < ttl_s - 2, "the key is 2 s old", 30)
+        assert main(["backup", copy, *where]) == 0
+        three.stop_all()
+        if way == "recover":
+            capsys.readouterr()
+            words = ["recover", "1", "--new-cluster", "--lost", "pi2", "pi3"]
+        else:
+            words = ["restore", copy, "1"]
+        assert main([*words, *where, "--start"]) == 0
+    assert "keys of leases that programs renew are left out: 1" in capsys.readouterr().err
+    with Client(three.endpoints(), timeout_s=30) as client:
+        assert [(entry.key, entry.value) for entry in client.list()] == [(b"tenant", b"4711")]
+        assert ttl_s - (time.monotonic() - began_s) < client.ttl("tenant").ttl_s < ttl_s - 1

@@ -32,7 +32,7 @@ def recovered(cluster: LocalCluster) -> None:
 def test_all_keys_are_there_and_revisions_and_locks_are_safe(three: LocalCluster) -> None:
     with Client(three.endpoints(), timeout_s=20) as client:
         revisions = {f"key{number}": client.put(f"key{number}", "old") for number in range(200)}
-        client.put("leased", "gone", ttl_s=60)
+        revisions["expiring"] = client.put("expiring", "kept", ttl_s=600)
         with pytest.raises(LockLost), client.lock("job", ttl_s=5) as held:
             token = held.token
             wait_until_whole(three)

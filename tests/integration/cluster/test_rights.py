@@ -292,10 +292,9 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
             assert said.endswith("). Nothing was changed")
         assert anna.get("sa/long") is None
         assert main(["--key", str(guarded.key_file("anna")), "backup", backup]) == 0
-        for words in (["sa/", "--prefix", "sb/"], ["sb/new"]):  # the file has no key of the last
-            anna.put("sb/new", "1")
-            said = run("write", "restore", backup, "--delete", "--prefix", *words)
-            assert said == (0, "0 keys written, 1 deleted")
+        anna.put("sb/new", "1")
+        said = run("write", "restore", backup, "--delete", "--prefix", "sa/", "--prefix", "sb/")
+        assert said == (0, "0 keys written, 1 deleted")
 
 
 @pytest.mark.slow

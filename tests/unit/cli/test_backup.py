@@ -19,6 +19,7 @@ from raftpi.coordination import Changed, ExtendedResult, Transaction
 from raftpi.errors import Refused, Unavailable
 from raftpi.local_cluster.files import create_files
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.system.date import Date
 from tests.support.fake_client import FakeClient
 from tests.support.stand_in import status_of
 from tests.unit.cli.conftest import Run
@@ -104,7 +105,8 @@ def test_a_backup_is_read_from_a_follower(client: Store, run: Run, tmp_path: Pat
     client.leased = {b"a"}
     path = tmp_path / "keys.jsonl"
     code, out, err = run("backup", str(path))
-    assert (code, err) == (0, "")
+    assert (code, err) == (0, "raftpi: keys of leases that programs renew are left out: 1\n")
+    assert json.loads(path.read_text().splitlines()[0])["version"] == 1
     assert out == f"{path}: 3 keys of revision 47, {path.stat().st_size} B\n"
     assert client.read_nodes == [(2, False)]
     found = saved(path)
@@ -349,7 +351,7 @@ def test_restore_writes_the_keys_below_prefixes(client: Store, run: Run, tmp_pat
     run("delete", "room/2")
     run("put", "a", "later")
     client.leased = {b"room/here"}
-    code, out, err = run("restore", path, "--prefix", "room/", "--prefix", "none")
+    code, out, err = run("restore", path, "--prefix", "room/")
     assert (code, out, err) == (0, "2 keys written\n", "raftpi: writes 2 keys of 2\n")
     words = ("restore", path, "--prefix", "room/", "--delete")
     assert run(*words)[1] == "0 keys written, 1 deleted\n"
@@ -357,13 +359,18 @@ def test_restore_writes_the_keys_below_prefixes(client: Store, run: Run, tmp_pat
     assert values(client) == {**before, b"a": b"later", b"room/here": b"pi1"}
 
 
-def test_a_prefix_without_keys_in_the_backup_is_named(
+def test_a_prefix_without_keys_in_the_backup_is_refused(
     client: Store, run: Run, tmp_path: Path
 ) -> None:
     path = str(tmp_path / "keys.jsonl.gz")
     run("backup", path)
-    out = run("restore", path, "--prefix", "rom/")[1]
-    assert out == "nothing to do: the file has no keys that begin with rom/\n"
+    run("put", "rom/new", "1")
+    run("put", "room/1", "later")
+    before = values(client)
+    note = "raftpi: the backup has no key that begins with rom/. Nothing was changed\n"
+    for more in ((), ("--delete",), ("--prefix", "room/")):
+        assert run("restore", path, "--prefix", "rom/", *more) == (2, "", note)
+    assert values(client) == before
 
 
 def test_the_directory_of_a_backup_must_exist(client: Store, run: Run, tmp_path: Path) -> None:
@@ -455,3 +462,79 @@ def test_separate_clusters_are_named(client: Store, run: Run, tmp_path: Path) ->
     client.surveyed[0] = replace(client.surveyed[0], cluster_id=12345)
     code, _, err = run("backup", str(tmp_path / "keys.jsonl"))
     assert (code, "separate clusters" in err) == (0, True)
+
+
+@pytest.mark.parametrize("change", [{"cluster_id": 6}, {"revision": 48}, b"notes", b"\x1f\x8bcut"])
+def test_a_file_that_is_no_older_backup_of_this_cluster_is_kept(client, run, tmp_path, change):
+    path = tmp_path / "v1.2.jsonl.gz"
+    for number in (1, 2):
+        if isinstance(change, bytes):
+            path.write_bytes(change)
+        else:
+            save_copy(tmp_path, YEAR_S, **change).rename(path)
+        before, earlier = path.read_bytes(), tmp_path / f"v1.2.earlier-{number}.jsonl.gz"
+        code, out, err = run("backup", str(path), "--json")
+        assert (code, json.loads(out)["earlier"]) == (0, str(earlier))
+        assert f"the earlier file is now {earlier}" in err
+        assert (earlier.read_bytes(), saved(path).count) == (before, 4)
+
+
+def test_an_empty_file_and_an_older_backup_of_this_cluster_are_replaced(client, run, tmp_path):
+    path = tmp_path / "keys.jsonl"
+    path.touch()
+    for key in ("b", "c"):
+        run("put", key, "1")
+        assert run("backup", str(path))[::2] == (0, "")
+    assert (list(tmp_path.iterdir()), saved(path).count) == ([path], 6)
+
+
+def test_with_a_node_of_0_9_0_the_backup_has_version_1(client, run, tmp_path):
+    client.leased, client.left_ms = {b"a"}, {b"a": 60_000}
+    client.surveyed[0] = replace(client.surveyed[0], version="0.9.0")
+    assert run("backup", str(tmp_path / "keys"))[0] == 0
+    assert (saved(tmp_path / "keys").header.has_ttls, saved(tmp_path / "keys").count) == (False, 3)
+
+
+@pytest.mark.parametrize(
+    ("is_synchronised", "ttls_ms", "note"),
+    [
+        (True, {b"room/2": 40_000}, "keys that have expired since the backup are left out: 1"),
+        (False, {b"room/1": 50_000, b"room/2": 100_000}, "that was left at the backup: 2"),
+    ],
+)
+def test_keys_are_written_back_with_the_time_that_is_left(
+    client, run, tmp_path, monkeypatch, is_synchronised, ttls_ms, note
+):
+    path = str(tmp_path / "keys.jsonl")
+    client.left_ms = {b"room/1": 50_000, b"room/2": 100_000}
+    client.leased = set(client.left_ms)
+    monkeypatch.setattr("raftpi.cli.commands.backup.current_date", lambda: Date(YEAR_S, True))
+    assert run("backup", path)[0] == 0
+    client.items.clear()
+    monkeypatch.setattr(import_keys, "current_date", lambda: Date(YEAR_S + 62, is_synchronised))
+    code, _, err = run("import", path)
+    assert (code, note in err) == (0, True)
+    written = {put.key: one.ttl_ms for one in client.transactions for put in one.operations}
+    assert written == {b"a": 0, b"z": 0, **ttls_ms}
+    assert run("import", path)[:2] == (0, "nothing to do: all keys are there already\n")
+    assert run("restore", path, "--prefix", "room/1")[0] == 0
+
+
+def test_only_a_backup_makes_an_unchanged_key_lasting(client, run, tmp_path):
+    backup, lines = str(tmp_path / "backup"), tmp_path / "lines"
+    run("backup", backup)
+    lines.write_text(lines_of({"a": "v5"}))
+    client.leased = {b"a"}
+    assert run("import", str(lines)) == (0, "nothing to do: all keys are there already\n", "")
+    assert run("restore", backup, "--prefix", "a")[:2] == (0, "1 key written\n")
+
+
+def test_the_options_of_import_say_what_the_file_does_not(client, run, tmp_path):
+    path = tmp_path / "keys.json"
+    leased = {"key": "eA==", "mod_revision": 1, "value": "", "lease": 5}
+    path.write_text(json.dumps([{"key": "password", "value": "aHVudGVyMg=="}, leased]))
+    before = values(client)
+    for words in ((), ("--values", "base64"), ("--skip-leased",)):
+        assert (run("import", str(path), *words)[0], values(client)) == (2, before)
+    assert run("import", str(path), "--values", "base64", "--skip-leased")[0] == 0
+    assert values(client) == {**before, b"password": b"hunter2"}

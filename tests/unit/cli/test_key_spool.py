@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftpi.cli.key_spool import KeySpool
-from raftpi.coordination import KeyChange
+from raftpi.coordination import KeyChange, LeasedKey
 
 KEYS = st.binary(min_size=1, max_size=2)
 VALUES = st.none() | st.binary(max_size=3)
@@ -48,3 +48,14 @@ def test_no_file_is_left(tmp_path: Path) -> None:
         spool.take(KeyChange(key=b"a", value=b"v", revision=1))
         assert list(spool)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_last_report_says_whether_a_key_has_a_ttl_or_is_left_out():
+    with KeySpool(None) as spool:
+        spool.take(LeasedKey(key=b"a", value=b"1", revision=1, lease=1, ttl_ms=9))
+        spool.take(LeasedKey(key=b"b", value=b"2", revision=2, lease=2, ttl_ms=0))
+        assert (spool.has_ttls(), spool.left_out) == (True, {b"b"})
+        spool.take(LeasedKey(key=b"a", value=b"3", revision=3, lease=2, ttl_ms=0))
+        spool.take(KeyChange(key=b"b", value=b"4", revision=4))
+        assert (spool.has_ttls(), spool.left_out) == (False, {b"a"})
+        assert [(item.key, item.value) for item in spool] == [(b"b", b"4")]

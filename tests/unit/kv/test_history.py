@@ -9,12 +9,15 @@ from hypothesis import strategies as st
 from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import (
     KeyChange,
+    LeasedKey,
     Lock,
     LockState,
     StateRead,
     Transaction,
     Watch,
     Watched,
+    pack_watched,
+    unpack_state_page,
 )
 from raftpi.kv import history
 from raftpi.kv.state_machine import KeyValueMachine
@@ -194,3 +197,31 @@ def test_keys_of_leases_count_as_deleted_if_only_lasting_ones_are_wanted() -> No
     assert watched is not None
     assert {key.key: key.value for key in watched.keys} == lasting
     assert driver.content()[b"b"] == b"leased"
+
+
+def test_keys_come_with_their_leases_if_these_are_wanted():
+    driver = Driver()
+    renewed = driver.grant()
+    driver.put(b"a", b"1", lease=renewed)
+    timed = driver.put(b"b", b"2", ttl_ms=5_000)
+    driver.put(b"c", b"3", lease=timed)
+    driver.put(b"d", b"4")
+    expected = (
+        LeasedKey(key=b"a", value=b"1", revision=timed - 1, lease=renewed, ttl_ms=0),
+        LeasedKey(key=b"b", value=b"2", revision=timed, lease=timed, ttl_ms=5_000),
+        LeasedKey(key=b"c", value=b"3", revision=timed + 1, lease=timed, ttl_ms=5_000),
+        KeyChange(key=b"d", value=b"4", revision=timed + 2),
+    )
+    names = {"locks": False, "prefix": b"", "exact": False, "with_leases": True}
+    page = driver.machine.state_page(StateRead(**names, after_name=b"", revision=0))
+    assert unpack_state_page(pack_watched(page)).keys == expected
+    driver.expire(timed)
+    assert driver.machine.changes_since(Watch(**names, after=renewed)).keys[:4] == expected
+
+
+def test_all_leases_are_listed_in_pages():
+    driver = Driver()
+    leases = [driver.grant() for _ in range(1100)]
+    first = driver.machine.leases_after(0)
+    assert (first, driver.machine.leases_after(first[-1])) == (leases[:1000], leases[1000:])
+    assert driver.machine.leases_after(leases[-1]) == []

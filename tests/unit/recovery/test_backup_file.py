@@ -1,6 +1,5 @@
 """Backup files: what is written is read again, and damage is found before anything is used."""
 
-import base64
 import errno
 import gzip
 import io
@@ -15,7 +14,9 @@ import pytest
 from raftpi.command import Item
 from raftpi.errors import NewerVersion, RaftpiError, Refused, UsageError
 from raftpi.formats.json_entries import entry_document
+from raftpi.kv.first_state import ExpiringItem
 from raftpi.recovery.backup_file import BackupHeader, KeyFile, compressed, entry_line, write_backup
+from raftpi.recovery.key_documents import ImportOptions
 
 HEADER = BackupHeader(
     cluster_id=0xF0,
@@ -25,6 +26,7 @@ HEADER = BackupHeader(
     longest_ttl_ms=15_000,
     made="2026-12-22T10:24:00Z",
 )
+OBJECT = ImportOptions(is_object=True)
 ITEMS = [
     Item(key=b"a", value=b"", revision=7),
     Item(key=b"b\n", value="ä\u2028\r\n".encode(), revision=57),
@@ -96,7 +98,7 @@ def test_every_damaged_byte_and_every_shortened_file_is_refused() -> None:
 @pytest.mark.parametrize(
     ("change", "kind", "cause"),
     [
-        (lambda data: data.replace(b'"version": 1', b'"version": 2'), NewerVersion, "newer"),
+        (lambda data: data.replace(b'"version": 1', b'"version": 3'), NewerVersion, "newer"),
         (lambda data: data[: data.rindex(b"{")], Refused, "last line is missing, after 3 keys"),
         (lambda data: data[:-9], Refused, "damaged: line 5: no JSON: Unterminated string"),
         (
@@ -131,7 +133,7 @@ SAVED = [
         LINES.replace("ä", "\\u00e4").encode("utf-16"),  # what `>` writes in PowerShell
         gzip.compress(LINES.encode()),
         b"\n\n" + LINES.encode() + b"\n",
-        ("[" + LINES.replace("\r\n\r\n", ",") + "]").encode(),
+        ("[" + LINES.replace("}\r\n\r\n", ', "revision": 0},') + "]").encode(),
         json.dumps(
             {"entries": [json.loads(line) for line in LINES.splitlines() if line]}, indent=2
         ).encode(),
@@ -162,9 +164,12 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'{"key": "a", "value": "1"}\n{"key": "b", "value"', "line 2: no JSON: .*, at character"),
         (b'{"key": "", "value": "1"}', "line 1: the key is empty"),
         (b'{"key": "a", "value": "1", "ttl": 5}', "line 1: 'ttl' does not belong here"),
+        (b'{"key": "a", "value": "1", "left_ms": 5}', "it needs lease and left_ms"),
+        (b'{"key": "a", "value": "1", "lease": 5}', "'lease' does not belong here"),
+        (b'{"key": "a", "value": "1", "lease": 5, "left_ms": 0}', "out of range"),
         (b'{"key": "a", "value_base64": "???"}', "line 1: value: "),
         (b'{"key": "a\xff", "value": "1"}', "line 1: it is not in UTF-8"),
-        (b'[{"key": "a", "value": "1"}, 5]', "entry 2: it must be like"),
+        (b'[{"key": "a", "value_base64": ""}, 5]', "entry 2: it must be like"),
         (b'{"entries": [], "error": "unknown", "message": "no answer"}', "not complete: no answer"),
         (b'{"key": "a", "value": "1", "value": "2"}', "line 1: the field 'value' is given twice"),
         (b'{"entries": [],\n"entries": []}', "line 1 or below: the field 'entries' is given twice"),
@@ -194,7 +199,7 @@ def test_a_file_that_is_no_json_gets_an_accepted_form(text: str, encoding: str) 
     with pytest.raises(UsageError, match=r'^FILE, line 1: .* like {"key": "room/attic", "value"'):
         list(opened(data).items())
     with pytest.raises(UsageError, match=r'^FILE, line 1: .* like {"room/attic": "21.5"}$'):
-        list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())
+        list(KeyFile(io.BytesIO(data), "FILE", options=OBJECT).items())
 
 
 # --- files that travel -------------------------------------------------------------------------
@@ -243,6 +248,19 @@ def test_backups_and_exports_survive_the_way(change: Callable[[bytes], bytes]) -
     assert list(opened(change(b"".join(map(entry_line, ITEMS)))).items()) == ITEMS
 
 
+@pytest.mark.parametrize("change", [*HARMLESS.values(), through_powershell])
+def test_a_backup_with_a_ttl_has_version_2_and_survives_the_way(change):
+    header = replace(HEADER, has_ttls=True, is_clock_synchronised=True, replaced_clusters=(3,))
+    items = [ExpiringItem(key=b"0", value=b"\xff", revision=9, lease=8, left_ms=1500), *ITEMS]
+    data = backup_of(items, header)
+    first, second = map(json.loads, data.splitlines()[:2])
+    assert (first["version"], first["is_clock_synchronised"]) == (2, True)
+    assert (second["lease"], second["left_ms"]) == (8, 1500)
+    found = opened(change(data))
+    assert (found.header, list(found.items())) == (header, items)
+    assert list(salvaged(data[:-20]).items()) == items
+
+
 @pytest.mark.parametrize("change", [name for name in HARMLESS if name != "UTF-16"])
 def test_an_older_backup_is_read_if_nothing_was_lost(change: str) -> None:
     assert list(opened(HARMLESS[change](older_backup())).items()) == ITEMS
@@ -271,8 +289,8 @@ ETCD = ETCD_HEADER + (
 CONSUL = [{"key": "bin", "flags": 7, "value": "/wA="}, {"key": "empty", "flags": 0, "value": ""}]
 PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", "value": ""}]
 LISTING = (
-    "FILE is a listing: keys that had a time to live or a lease become lasting. `raftpi export` "
-    "leaves them out"
+    "FILE is a listing, which has no times to live: keys that it changes or adds are lasting. A "
+    "backup has these times"
 )
 
 
@@ -282,92 +300,48 @@ LISTING = (
         (ETCD, ["keys with a lease of etcd are left out: 1"]),
         (json.dumps(CONSUL, indent="\t").encode(), ["keys that lose their flags of Consul: 1"]),
         (
-            json.dumps({"items": PAGE, "more": True}).encode(),
-            ["FILE is only a part: it says that there are more keys", LISTING],
-        ),
-        (
             json.dumps({"items": PAGE[:1], "more": True}).encode()
             + json.dumps({"items": PAGE[1:], "more": False}).encode(),
             [LISTING],
         ),
     ],
-    ids=["etcd", "Consul", "a page", "all pages"],
+    ids=["etcd", "Consul", "all pages"],
 )
 def test_the_output_of_others_is_read(data: bytes, notes: list[str]) -> None:
-    found = opened(data)
+    found = KeyFile(io.BytesIO(data), "FILE", options=ImportOptions(skips_leased=True))
     assert {item.key: item.value for item in found.items()} == {b"bin": b"\xff\0", b"empty": b""}
     assert found.notes == notes
 
 
-@pytest.mark.parametrize("value", ["ODA4MA==", "/wA=", "b2Zm", "a8O8Y2hlCiAg"])
-@pytest.mark.parametrize("other", [{"flags": 0, "value": "b24="}, {"value": "on"}])
-def test_base64_without_flags_is_kept_with_a_note(value: str, other: dict[str, object]) -> None:
-    found = opened(json.dumps([{"key": "a", **other}, {"key": "b", "value": value}]).encode())
-    assert [item.value for item in found.items()] == [b"on", value.encode()]
-    [note] = found.notes
-    assert "look like base64, and are stored as they are: 'b'. " in note
+@pytest.mark.parametrize("skips_damage", [False, True])
+@pytest.mark.parametrize(
+    ("data", "cause"),
+    [
+        (ETCD, r"To leave them out \(1\), add --skip-leased"),
+        (json.dumps({"items": PAGE, "more": True}).encode(), "is only a part"),
+        (b'[{"key": "a", "value": "ODA4MA=="}]', "Add --values text, or --values base64"),
+        (b'[{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "on"}]', "--values"),
+    ],
+)
+def test_a_file_that_would_give_wrong_or_missing_keys_is_refused(data, cause, skips_damage):
+    with pytest.raises(UsageError, match=cause):
+        list(KeyFile(io.BytesIO(data), "FILE", skips_damage=skips_damage).items())
 
 
 @pytest.mark.parametrize(
-    "text", ["pi1", "eu1", "10s", "Yes", "Bob", "GET", "105", "1.5", "50%", "on\n"]
+    ("form", "values", "value"),
+    [
+        ("[%s]", "text", b"ODA4MA=="),
+        ("[%s]", "base64", b"8080"),
+        ("%s", "", b"ODA4MA=="),
+        ("%s", "base64", b"8080"),
+    ],
 )
-def test_the_base64_of_a_short_value_gets_the_note(text: str) -> None:
-    entry = {"key": "a", "value": base64.b64encode(text.encode()).decode()}
-    found = opened(json.dumps([entry]).encode())
-    list(found.items())
-    assert len(found.notes) == 1
-
-
-def test_the_advice_for_base64_leaves_plain_values_alone() -> None:
-    values = {"debug": "true", "port": "ODA4MA==", "year": "2027", "board": "cGkx"}
-    entries = [{"key": key, "value": value} for key, value in values.items()]
-    found = opened(json.dumps(entries).encode())
-    list(found.items())
-    [note] = found.notes
-    assert 'add "flags": 0 to only those entries' in note
-    for entry in entries:
-        if repr(entry["key"]) in note:
-            entry["flags"] = 0
-    again = opened(json.dumps(entries).encode())
-    assert [item.value for item in again.items()] == [b"true", b"8080", b"2027", b"pi1"]
-    assert again.notes == []
-
-
-def test_the_note_about_base64_names_only_the_first_keys() -> None:
-    found = opened(json.dumps([{"key": key, "value": "b24="} for key in "abcdefg"]).encode())
-    list(found.items())
-    assert ": 'a', 'b', 'c', 'd', 'e' and 2 more. " in found.notes[0]
-
-
-def test_ordinary_values_and_exports_get_no_note_about_base64() -> None:
-    values = [
-        "",
-        "8080",
-        "3650",
-        "file",
-        "true",
-        "auto",
-        "open",
-        "True",
-        "None",
-        "Slow",
-        "HTML",
-        "SHA1",
-        "ends",
-        "eth0",
-        "2027",
-        "21.5",
-        "disabled",
-        "küche",
-        "a=",
-        "mode=",
-        "====",
-    ]
-    entries = [{"key": f"k{at}", "value": value} for at, value in enumerate(values)]
-    exported = {"key": "token", "value": "ODA4MA==", "revision": 7}
-    found = opened(json.dumps([*entries, exported]).encode())
-    assert [item.value.decode() for item in found.items()] == [*values, "ODA4MA=="]
-    assert found.notes == []
+def test_the_user_says_how_values_are_encoded(form, values, value):
+    data = (form % '{"key": "a", "value": "ODA4MA=="}').encode()
+    exported = entry_line(Item(key=b"b", value=b"b24=", revision=7))
+    found = KeyFile(io.BytesIO(data + exported), "FILE", options=ImportOptions(values=values))
+    assert ([item.value for item in found.items()], found.notes) == ([value, b"b24="], [])
 
 
 def test_an_empty_etcd_has_no_keys() -> None:
@@ -376,7 +350,7 @@ def test_an_empty_etcd_has_no_keys() -> None:
 
 def test_a_plain_object_is_read() -> None:
     data = b'{"format": "raftpi backup", "n": 1.10,\r\n "o": {"a b": [1,\r\n null]}}'
-    found = KeyFile(io.BytesIO(data), "FILE", is_object=True)
+    found = KeyFile(io.BytesIO(data), "FILE", options=OBJECT)
     assert {item.key: item.value for item in found.items()} == {
         b"format": b"raftpi backup",
         b"n": b"1.10",
@@ -386,7 +360,7 @@ def test_a_plain_object_is_read() -> None:
 
 @pytest.mark.parametrize("value", ["1.10", "2.0", "-0", "1E3", '[1.10,{"ä\\"":"1.10"},true,1e999]'])
 def test_numbers_of_a_plain_object_stay_as_they_are_written(value: str) -> None:
-    found = KeyFile(io.BytesIO(b'{"a": %s}' % value.encode()), "FILE", is_object=True)
+    found = KeyFile(io.BytesIO(b'{"a": %s}' % value.encode()), "FILE", options=OBJECT)
     assert [item.value.decode() for item in found.items()] == [value]
 
 
@@ -402,16 +376,16 @@ def test_numbers_of_a_plain_object_stay_as_they_are_written(value: str) -> None:
 )
 def test_a_mistake_in_a_plain_object_is_named(data: bytes, cause: str) -> None:
     with pytest.raises(UsageError, match=cause):
-        list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())
+        list(KeyFile(io.BytesIO(data), "FILE", options=OBJECT).items())
 
 
 def test_what_programs_print_is_no_plain_object() -> None:
     line = entry_line(ITEMS[0])
     for data in (line, line * 2, b'{"entries": [%s]}' % line, backup_of([]), ETCD):
         with pytest.raises(UsageError, match="without --object"):
-            KeyFile(io.BytesIO(data), "FILE", is_object=True)
+            KeyFile(io.BytesIO(data), "FILE", options=OBJECT)
     for data in (b'{"key": "a", "value": "b"}', b'{"items": [{"key": "a"}], "revision": 5}'):
-        assert len(list(KeyFile(io.BytesIO(data), "FILE", is_object=True).items())) == 2
+        assert len(list(KeyFile(io.BytesIO(data), "FILE", options=OBJECT).items())) == 2
 
 
 # --- skipping damage ---------------------------------------------------------------------------

@@ -9,14 +9,17 @@ import pytest
 from raftpi.command import RECOVERED_INDEX_STEP as STEP
 from raftpi.command import Item
 from raftpi.errors import DamagedData, NewerVersion, Refused
-from raftpi.fsck.held_state import read_held_state
+from raftpi.fsck.held_state import kept_items, read_held_state
 from raftpi.fsck.repair import set_aside
+from raftpi.kv.first_state import ExpiringItem, leases_of
 from raftpi.kv.store import item_bytes
+from raftpi.recovery.backup_age import date_of_restore_s, least_age_ms
 from raftpi.recovery.backup_file import BackupHeader, KeyFile, header_of, write_backup
 from raftpi.recovery.bounds import operator_bounds
 from raftpi.recovery.new_cluster import first_index
 from raftpi.recovery.restore import restore_backup
 from raftpi.recovery.target import Target
+from raftpi.system.date import Date
 from tests.unit.cli.test_rejoin import status
 from tests.unit.recovery.test_new_cluster import DIRECTORY, configuration
 from tests.unit.storage.memory_disk import MemoryDisk
@@ -27,16 +30,18 @@ ITEMS = [Item(key=b"k%d" % number, value=b"v" * 100, revision=5) for number in r
 IDS = count(1000)
 
 
-def restored(disk, header=HEADER, limit_bytes=0, **bounds):
+def restored(disk, header=HEADER, limit_bytes=0, date_s=0, **bounds):
     return restore_backup(
         disk,
         Target(node_id=1, name="pi1", data=DIRECTORY),
         header=header,
         items=ITEMS,
+        leases=leases_of(ITEMS),
         settings=configuration(),
         bounds=operator_bounds(**bounds),
         new_id=lambda: next(IDS),
         limit_bytes=limit_bytes,
+        date_s=date_s,
     )
 
 
@@ -149,3 +154,64 @@ def test_the_keys_of_jobs_may_be_above_the_limit(monkeypatch):
     restored(disk, limit_bytes=10 * item_bytes(2, 100))
     held, _ = read_held_state(disk, DIRECTORY)
     assert held.key_count == 11
+
+
+MADE, MADE_S = "2027-01-01T00:00:00Z", 1_798_761_600
+
+
+def test_a_later_restore_on_an_empty_card_begins_above_all_earlier_ones():
+    dates_s = (MADE_S, MADE_S + 1, MADE_S + 3600, MADE_S + 30 * 365 * 86_400)
+    indexes = [restored(MemoryDisk(), date_s=date_s).index for date_s in dates_s]
+    assert [index - indexes[0] for index in indexes[:3]] == [0, 256, 256 * 3600]
+    highest_of_0_9_0 = STEP + STEP // 2 - 1
+    assert highest_of_0_9_0 < indexes[0] < indexes[3] < 2 * STEP - STEP // 4
+    assert restored(MemoryDisk(), min_revision=indexes[3], date_s=MADE_S).index // STEP == 2
+
+
+@pytest.mark.parametrize("date_s", [0, 1_700_000_000, 4_000_000_000])
+def test_an_impossible_date_leaves_the_place_to_chance(date_s):
+    assert first_index(50, 77, date_s) == STEP + 77
+
+
+@pytest.mark.parametrize(
+    ("now", "date_s"),
+    [
+        (Date(MADE_S - 86_400, False), 0),
+        (Date(MADE_S - 86_400, True), MADE_S - 86_400),
+        (Date(MADE_S - 5, False), MADE_S - 5),
+    ],
+)
+def test_a_board_whose_clock_is_behind_the_backup_does_not_use_its_date(now, date_s):
+    assert date_of_restore_s(replace(HEADER, made=MADE), now) == date_s
+
+
+@pytest.mark.parametrize(
+    ("made", "was_synchronised", "now", "age_ms"),
+    [
+        (MADE, True, Date(MADE_S + 62, True), 60_000),
+        (MADE, True, Date(MADE_S - 62, True), 0),
+        (MADE, True, Date(MADE_S + 62, False), None),
+        (MADE, False, Date(MADE_S + 62, True), None),
+        ("", True, Date(MADE_S + 62, True), None),
+    ],
+)
+def test_the_age_of_a_backup_needs_two_synchronised_clocks(made, was_synchronised, now, age_ms):
+    header = replace(HEADER, made=made, is_clock_synchronised=was_synchronised)
+    assert least_age_ms(header, now) == age_ms
+
+
+def test_keys_with_a_ttl_get_new_leases_that_count_for_the_limit(monkeypatch):
+    items = [
+        ExpiringItem(key=b"k%04d" % n, value=b"v", revision=5, lease=n // 2 + 1, left_ms=n // 2 + 9)
+        for n in range(2500)
+    ]
+    monkeypatch.setattr(f"{__name__}.ITEMS", items)
+    disk = MemoryDisk()
+    made = restored(disk, date_s=MADE_S)
+    held, machine = read_held_state(disk, DIRECTORY)
+    shift = made.index - 1251
+    assert list(kept_items(held, machine)) == [replace(i, lease=i.lease + shift) for i in items]
+    assert machine.all_locks_lease == made.index
+    with pytest.raises(Refused, match="the data limit"):
+        restored(disk, limit_bytes=machine.size_bytes * 9 // 10)
+    restored(disk, limit_bytes=machine.size_bytes)
