@@ -50,11 +50,11 @@ def household(bench, tmp_path_factory):
             board.run("useradd", "lodger")
             board.run("useradd", "--groups=raftpi", "by-hand")
         edit_inventory(household, r"raftpi_people: \[anna", r"\g<0>, lodger")
-        for name in ("full", "off", "stays"):
+        for name in ("full", "away", "stays"):
             public = laptop.run(f"{RAFTPI} keys new ~/{name}.key 2>/dev/null").strip()
             line = f'\n      - {{name: {name}, role: ordinary, public: "{public}"}}'
             edit_inventory(household, "raftpi_clients:", lambda found, line=line: found[0] + line)
-        for name in ("guest", "full", "off", "board", "stays"):
+        for name in ("guest", "full", "away", "board", "stays"):
             laptop.run(f"{RAFTPI} web-token {name} --admin {TOKENS} > ~/{name}.token")
         print(laptop.run("make boards\ncp ~/.config/raftpi/trusted.toml ~"))
         yield household
@@ -155,15 +155,15 @@ def test_a_board_with_a_full_card_refuses_them_too(household):
 
 
 def test_a_board_that_was_off_refuses_them_too(household):
-    remove(household, "off")
+    remove(household, "away")
     Board.cut_together([THIRD])
     printed = household.laptop.run("make boards YES=1", fails=True)
-    assert_names(last_line(printed), "Still accepted: ", "the key off", "the token off")
+    assert_names(last_line(printed), "Still accepted: ", "the key away", "the token away")
     switch_on([THIRD])
-    wait_for_access(household, "off", False)
+    wait_for_access(household, "away", False)
     wait_for_access(household, "stays", True)
-    assert '"off"' in THIRD.path("/etc/raftpi/trusted.toml").read_text()
-    assert re.search("refuses the key off: .*pi1[12]", journal(THIRD, DAEMON, 200))
+    assert '"away"' in THIRD.path("/etc/raftpi/trusted.toml").read_text()
+    assert re.search("refuses the key away: .*pi1[12]", journal(THIRD, DAEMON, 200))
 
 
 def test_a_token_that_one_board_removes_ends_on_all_until_it_is_given_back(household):
@@ -176,7 +176,7 @@ def test_a_token_that_one_board_removes_ends_on_all_until_it_is_given_back(house
     printed = laptop.run("make boards YES=1 FORCE=1")
     assert "Still accepted" not in printed
     wait_for_access(household, "board", True, [token_works])
-    wait_for_access(household, "off", False)
+    wait_for_access(household, "away", False)
     lists = {board.path("/etc/raftpi/removed.txt").read_text() for board in BOARDS}
     assert [len(text.split()) for text in lists] == [5]
     assert "Still accepted" not in laptop.run("make boards")
