@@ -14,6 +14,7 @@ from raftpi.one_board.install import marks
 from raftpi.one_board.install.always_passes import check_hazard
 from raftpi.one_board.install.containers import container_hazard
 from raftpi.one_board.install.kept_files import file_hazard
+from raftpi.one_board.install.quadlets import pod_hazard
 from raftpi.one_board.jobs import calendar
 from raftpi.one_board.systemd.unit_files import is_installed
 
@@ -44,7 +45,7 @@ _IN_PROGRAM = (Cause.CONTAINER, Cause.FILES)
 _FINDERS = {
     Cause.CALENDAR: lambda entry: calendar.misreading(entry.calendar),
     Cause.CHECK: check_hazard,
-    Cause.CONTAINER: lambda entry: container_hazard(entry.unit),
+    Cause.CONTAINER: lambda entry: pod_hazard(entry.unit) or container_hazard(entry.unit),
     Cause.FILES: file_hazard,
 }
 

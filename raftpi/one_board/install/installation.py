@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.one_board.entries import Entry, check_boards
-from raftpi.one_board.install import dependents, edits, marks
+from raftpi.one_board.install import dependents, edits, marks, quadlets
 from raftpi.one_board.install.marks import Mark
 from raftpi.one_board.jobs import calendar
 from raftpi.one_board.jobs.job import new_run
@@ -214,6 +214,7 @@ def _replace(name: str, files: dict[str, str]) -> None:
         marks.set_mark(name, Mark.NEW, is_set=True)
     if own.guard not in files and {own.guard, own.fence}.intersection(surplus):
         ended += [f"{name}.{kind}" for kind in ("timer", "socket", "path", "service")]
+        quadlets.disable(f"{name}.service")
     for unit in ended:
         if properties(unit, "UnitFileState") == ["enabled"]:
             systemctl("disable", "--no-reload", unit)

@@ -6,20 +6,17 @@ from raftpi.errors import RaftpiError
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.install.dependents import dependent_warnings
 from raftpi.one_board.systemd.unit_files import is_installed
-from raftpi.one_board.systemd.unit_state import load_failure, properties
+from raftpi.one_board.systemd.unit_state import load_failure
 
 
 def entry_warnings(entries: Sequence[Entry]) -> list[str]:
-    """Return the warnings about the units of entries, and about dependent units."""
+    """Return the warnings about the units that depend on services."""
     warnings = []
     for entry in entries:
-        if not entry.unit:
+        if not entry.unit or entry.calendar:
             continue
         try:
-            if warning := _cannot_be_disabled(entry.unit):
-                warnings.append(warning)
-            if not entry.calendar:
-                warnings += dependent_warnings(entry.unit)
+            warnings += dependent_warnings(entry.unit)
         except (RaftpiError, OSError) as error:
             warnings.append(f"{entry.unit} could not be examined: {error}")
     return warnings
@@ -41,12 +38,3 @@ def unusable_unit_warnings(entries: Sequence[Entry], board: str) -> list[str]:
                 f"{entry.unit} {failure}, so it cannot start; see `systemctl status {entry.name}`"
             )
     return warnings
-
-
-def _cannot_be_disabled(unit: str) -> str | None:
-    """Return a warning for a Quadlet that each boot would start without its guard."""
-    state, source, wanted_by = properties(unit, "UnitFileState", "SourcePath", "WantedBy")
-    is_started_at_boot = any(name.endswith(".target") for name in wanted_by.split())
-    if state != "generated" or not source.endswith(".container") or not is_started_at_boot:
-        return None
-    return f"{unit} would start on all boards if you drop it. Delete [Install] in {source}"

@@ -73,6 +73,9 @@ class Recipe(NamedTuple):
 (COMPOSE_STOP_S,) = re.findall(r"`stack: \{stop_s: (\d+)\}`", (ROOT / PAGE).read_text())
 QUADLET = Recipe("web", "/etc/containers/systemd/web.container", QUADLET_TEXT, 1, stop_s=10)
 COMPOSE = Recipe("stack", "/etc/systemd/system/stack.service", COMPOSE_TEXT, 3, int(COMPOSE_STOP_S))
+ENABLED = QUADLET._replace(
+    text=f"{QUADLET_TEXT}\n[Install]\nWantedBy=multi-user.target default.target\n"
+)
 USUAL = COMPOSE._replace(text=USUAL_UNIT)
 
 
@@ -235,3 +238,16 @@ def test_a_dropped_entry_stays_off(service, command):
     service.machine.cut_power()
     service.machine.boot()
     assert service.processes() == []
+
+
+@recipes(enabled=ENABLED)
+def test_a_dropped_quadlet_with_an_install_section_stays_off(service):
+    machine = service.machine
+    assert "multi-user.target" in machine.run("systemctl show --property=WantedBy web")
+    machine.run("raftpi one-board apply /dev/null --drop")
+    machine.cut_power()
+    machine.boot()
+    shown = machine.run("systemctl show --property=WantedBy,ActiveState,Job web")
+    assert sorted(shown.split()) == ["ActiveState=inactive", "Job=", "WantedBy="]
+    machine.run("raftpi one-board apply /entries.toml")
+    service.wait_until_it_serves()
