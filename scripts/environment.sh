@@ -9,7 +9,8 @@
 # Only `test` follows constraints.txt: users get the versions that suit their computers.
 #
 # VENV/place marks an environment that this script has created. Only such a one is ever deleted, as
-# with the EXTRA `clean`. The user's own one gets the packages that it lacks.
+# with the EXTRA `clean`, which spares that of `boards`. The user's own one gets the packages that
+# it lacks.
 set -eu
 
 venv=$1
@@ -112,7 +113,10 @@ install_packages() {
 }
 
 if [ "$extra" = clean ]; then
-    if is_ours; then
+    if [ -f "$venv/stamp-boards" ]; then
+        # Without it, the owner's backups by cron would end unnoticed.
+        say "$venv stays, because your command raftpi runs from it."
+    elif is_ours; then
         rm -rf "$venv"
     elif [ -e "$venv" ]; then
         say "$venv stays, because make has not created it."

@@ -300,6 +300,13 @@ def test_the_environment_of_the_user_gets_the_packages_and_stays(machine, own_pa
     assert own_package.exists()
 
 
+@pytest.mark.parametrize(("target", "stays"), [("boards", True), ("wheel", False)])
+def test_clean_leaves_the_command_that_cron_runs_for_backups(machine, target, stays):
+    assert machine.make(target).returncode == 0
+    assert machine.make("clean").returncode == 0
+    assert (machine.repository / ".venv/bin/python").exists() == stays
+
+
 def test_clean_deletes_an_environment_whose_installation_has_failed(machine):
     machine.add_mark("offline")
     assert machine.make("test").returncode == 1
