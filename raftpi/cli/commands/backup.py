@@ -18,7 +18,7 @@ from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import has_config
 from raftpi.command import Item
-from raftpi.coordination import KeyChange
+from raftpi.coordination import KeyChange, LeasedKey
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Timeout, Unavailable, UsageError
 from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
@@ -409,6 +409,7 @@ def export(arguments: "Namespace") -> int:
             else:
                 read_keys(arguments, client, statuses_with_data(client), keys, prefix, lasting=True)
         _print_lines(keys, prefix, is_stale=arguments.stale)
+        _note_left_out(len(keys.left_out))
     return 0
 
 
@@ -427,7 +428,17 @@ def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
         print_note(f"{path} is damaged, so more may be missing: {held.damage}")
     keys = (item for item in machine.lasting_items() if item.key.startswith(prefix))
     _print_lines(keys, prefix, is_stale=True)
+    found = (change for change in machine.all_keys() if change.key.startswith(prefix))
+    _note_left_out(sum(isinstance(change, LeasedKey) for change in found))
     return 0
+
+
+def _note_left_out(key_count: int) -> None:
+    if key_count:
+        print_note(
+            f"keys with a time to live or a lease are left out: {key_count}. "
+            "`raftpi backup` saves those with a time to live"
+        )
 
 
 def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None:

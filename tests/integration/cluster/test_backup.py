@@ -127,7 +127,11 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     with Client(three.endpoints(), timeout_s=30) as client:
         for number in range(5):
             client.put(f"k{number}", "v")
+        client.put("tenant", "4711", ttl_s=3600)
     wait_until_whole(three)
+    capsys.readouterr()
+    assert main(["export", *where]) == 0
+    assert "are left out: 1." in capsys.readouterr().err
     for node_id in (1, 2):
         three.kill(node_id)
     capsys.readouterr()
@@ -142,7 +146,9 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     data = three.node(3).data
     before = {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
     assert main(["export", "--directory", data]) == 0
-    assert len(capsys.readouterr().out.splitlines()) == 5
+    printed = capsys.readouterr()
+    assert len(printed.out.splitlines()) == 5
+    assert "are left out: 1." in printed.err
     assert before == {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
 
 

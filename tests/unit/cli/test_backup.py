@@ -237,6 +237,15 @@ def test_export_prints_lines_that_import_reads(
     assert capsysbinary.readouterr().out == b"nothing to do: all keys are there already\n"
 
 
+@pytest.mark.parametrize("options", [(), ("--stale",)])
+def test_export_says_how_many_keys_it_leaves_out(client, run, options):
+    client.leased = {b"a", b"room/1", b"room/2"}
+    code, out, err = run("export", "room/", *options)
+    assert (code, out) == (0, "")
+    assert "keys with a time to live or a lease are left out: 2. `raftpi backup`" in err
+    assert "left out" not in run("export", "z", *options)[2]
+
+
 def test_a_file_name_as_the_prefix_gets_a_note_on_a_terminal(client, run, monkeypatch):
     assert run("export", "keys.jsonl") == (0, "", "")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
