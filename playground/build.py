@@ -8,6 +8,7 @@ All files except the pages and the manual are in one folder whose name is their 
 browser never mixes files of two versions. The sources of the pages call this folder `files/`.
 """
 
+import ast
 import gzip
 import hashlib
 import json
@@ -122,6 +123,7 @@ MAIN_MODULES = (
     "playground.python.gateway",
     "playground.python.simulation.session",
 )
+DOCUMENTED = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 ZIP_DATE = (1980, 1, 1, 0, 0, 0)
 
 
@@ -219,7 +221,22 @@ def python_modules(standard_library: Path, wheels: Path) -> Iterator[tuple[str, 
             if path.parent == SIMULATOR and path.stem not in SIMULATOR_MODULES:
                 continue
             if not any(path.is_relative_to(ROOT / "raftpi" / name) for name in LEFT_OUT):
-                yield path.relative_to(ROOT).as_posix(), path.read_bytes()
+                yield path.relative_to(ROOT).as_posix(), without_docstrings(path.read_bytes())
+
+
+def without_docstrings(source: bytes) -> bytes:
+    """Return a module with blank docstrings. Its lines keep their numbers, for tracebacks.
+
+    No page shows a docstring, and a visitor would load it twice: in the archive and the snapshot.
+    """
+    lines = source.splitlines(keepends=True)
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, DOCUMENTED) and ast.get_docstring(node):
+            text = node.body[0]
+            first, last = text.lineno - 1, (text.end_lineno or text.lineno) - 1
+            blank = lines[first][: text.col_offset] + b'""' + lines[last][text.end_col_offset :]
+            lines[first : last + 1] = [blank] + [b"\n"] * (last - first)
+    return b"".join(lines)
 
 
 def files_in(folder: Path) -> list[Path]:
