@@ -131,6 +131,9 @@ def write_differences(
                 _compare(arguments, client, wanted, names, lasting=True)
             if source.header is None or wanted.expiring:
                 _compare(arguments, client, wanted, names, lasting=False)
+            for key, left_ms in wanted.rewritten_keys():
+                if not unexpired.is_kept_by(client.ttl(key), left_ms):
+                    wanted.present.remove(key)
         written = wanted.digests.keys() - wanted.present
         deleted = sorted(key for key in wanted.others if key.startswith(prefixes))
         deleted = deleted if deletes_others else []
@@ -172,7 +175,7 @@ def _put_all(writer: "_KeyWriter", wanted: "_WantedKeys", keys: set[bytes]) -> N
     for key, value in wanted.pairs():
         if key in keys and key not in wanted.expiring:
             writer.add(Put(key=key, value=value))
-    for item in wanted.expiring_items() if keys & wanted.expiring else ():
+    for item in wanted.expiring_items() if keys & wanted.expiring.keys() else ():
         if item.key in keys:
             writer.use_lease(item.lease, item.left_ms)
             writer.add(Put(key=item.key, value=item.value))
@@ -249,8 +252,8 @@ class _WantedKeys:
     """The keys of a file with digests of their values, compared with those of the cluster.
 
     `present` are those that the cluster has with the same value, and `others` its other lasting
-    keys. `expiring` are those with a time to live in the file. `prefix` is being read, and with
-    `reads_lasting` only its lasting keys.
+    keys. `expiring` are those with a time to live in the file, each with its revision and its
+    milliseconds left. `prefix` is being read, and with `reads_lasting` only its lasting keys.
     """
 
     def __init__(self, source: KeyFile, items: Iterable[Item], prefixes: tuple[bytes, ...]) -> None:
@@ -258,7 +261,8 @@ class _WantedKeys:
         self.digests: dict[bytes, bytes] = {}
         self.present: set[bytes] = set()
         self.others: set[bytes] = set()
-        self.expiring: set[bytes] = set()
+        self.expiring: dict[bytes, tuple[int, int]] = {}
+        self._revisions: dict[bytes, int] = {}  # of these keys in the cluster
         self.prefix, self.reads_lasting = b"", False
         self._largest: Put | None = None
         self._items, self._is_backup = items, source.header is not None
@@ -270,7 +274,7 @@ class _WantedKeys:
             if item.key.startswith(prefixes):
                 self.digests[item.key] = _digest(item.value)
                 if isinstance(item, ExpiringItem):
-                    self.expiring.add(item.key)
+                    self.expiring[item.key] = (item.revision, item.left_ms)
                 size_bytes += sys.getsizeof(item.value)
                 if size_bytes <= KEPT_BYTES:
                     self._values.append(item.value)
@@ -289,6 +293,12 @@ class _WantedKeys:
         """Yield at least the wanted keys that have a time to live."""
         return (item for item in self._items if isinstance(item, ExpiringItem))
 
+    def rewritten_keys(self) -> Iterator[tuple[bytes, int]]:
+        """Yield the present keys that may have lost their time to live, and what is left of it."""
+        for key, (revision, left_ms) in self.expiring.items():
+            if key in self.present and self._revisions[key] != revision:
+                yield key, left_ms
+
     def clear(self) -> None:
         """Forget the keys of the cluster that begin with `prefix`."""
         for keys in (self.present, self.others):
@@ -305,6 +315,8 @@ class _WantedKeys:
         """Compare a key of the cluster. See `Client.read_node`."""
         if not self._is_compared(change.key):
             return
+        if change.key in self.expiring:
+            self._revisions[change.key] = change.revision
         digest = self.digests.get(change.key)
         keys = self.others if digest is None else self.present
         if change.value is not None and digest in (None, _digest(change.value)):

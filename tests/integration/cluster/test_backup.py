@@ -19,6 +19,7 @@ from raftpi.recovery.backup_file import KeyFile
 from raftpi.storage.directory import DataDirectory, read_identity
 from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.recovery import read_contents
+from raftpi.system.date import Date
 from tests.integration.cluster.acknowledged import AcknowledgedWrites
 from tests.integration.cluster.waiting import wait_until_whole
 from tests.support.waiting import wait_until
@@ -173,3 +174,28 @@ def test_a_new_cluster_has_the_keys_with_the_time_that_was_left(three, tmp_path,
     with Client(three.endpoints(), timeout_s=30) as client:
         assert [(entry.key, entry.value) for entry in client.list()] == [(b"tenant", b"4711")]
         assert ttl_s - (time.monotonic() - began_s) < client.ttl("tenant").ttl_s < ttl_s - 1
+
+
+@pytest.mark.parametrize("is_synchronised", [True, False])
+def test_a_restored_key_with_the_same_value_gets_its_time_to_live_back(
+    three, tmp_path, capsys, monkeypatch, is_synchronised
+):
+    made = Date(time.time() - 60, is_synchronised)
+    monkeypatch.setattr("raftpi.cli.commands.backup.current_date", lambda: made)
+    monkeypatch.setattr(
+        "raftpi.cli.commands.import_keys.current_date", lambda: Date(time.time(), is_synchronised)
+    )
+    where, copy, ttl_s = ("--dir", str(three.directory)), str(tmp_path / "keys.jsonl"), 300 * 86_400
+    names = ("a/lasting", "a/longer", "a/same", "a/shorter")
+    with Client(three.endpoints(), timeout_s=30) as client:
+        for name in names:
+            client.put(name, "1", ttl_s=ttl_s)
+        assert main(["backup", copy, *where]) == 0
+        client.put("a/lasting", "1")
+        client.put("a/longer", "1", ttl_s=ttl_s + 86_400)
+        client.put("a/shorter", "1", ttl_s=600)
+        capsys.readouterr()
+        for result in ("2 keys written\n", "nothing to do: all keys are there already\n"):
+            assert main(["restore", copy, "--prefix", "a/", *where]) == 0
+            assert capsys.readouterr().out == result
+        assert [round(client.ttl(name).left_s / 86_400) for name in names] == [300, 301, 300, 300]

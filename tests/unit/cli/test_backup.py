@@ -13,7 +13,7 @@ import pytest
 
 from raftpi.cli.commands import import_keys
 from raftpi.cli.main import main
-from raftpi.client import Entry
+from raftpi.client import Entry, TimeToLive
 from raftpi.command import Delete, Operation, Put
 from raftpi.coordination import Changed, ExtendedResult, Transaction
 from raftpi.errors import Refused, Unavailable
@@ -48,6 +48,10 @@ class Store(FakeClient):
         if not isinstance(operation, Put | Delete) or operation.revision is None:
             return super().submit(operation)
         return None
+
+    def ttl(self, key):
+        ttl_ms = {put.key: one.ttl_ms for one in self.transactions for put in one.operations}[key]
+        return TimeToLive(ttl_s=ttl_ms / 1000, left_s=ttl_ms / 1000)
 
 
 @pytest.fixture
