@@ -96,12 +96,11 @@ def _read(source: Path) -> tuple[list[Entry], bytes, set[str]]:
     """Return the entries, the content to install, and the names of those with local files."""
     document = read_document(source)
     entries = parse_entries(document)
-    if given := local_files_by_name(document):
-        return entries, entries_text(entries).encode(), {name for name in given if given[name]}
-    names = set()
+    given = local_files_by_name(document)
+    content = entries_text(entries).encode() if given else source.read_bytes()
     if source.resolve() == INSTALLED.resolve():
-        names = {entry.name for entry in entries if marks.has_mark(entry.name, Mark.LOCAL_FILES)}
-    return entries, source.read_bytes(), names
+        given = {one.name: marks.has_mark(one.name, Mark.LOCAL_FILES) for one in entries} | given
+    return entries, content, {name for name in given if given[name]}
 
 
 def _installed_entries() -> list[Entry]:

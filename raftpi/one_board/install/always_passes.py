@@ -9,6 +9,8 @@ _QUOTED = re.compile(r"""\\.|'[^']*'|"(\\.|[^"\\])*\"""", re.DOTALL)
 _TEXT = r"""\s+['"]?(?P<text>\w[\w./ -]*?)['"]?(\s+\d?>\s?\S+)*['"]?$"""
 _PS_GREP = re.compile(rf"\bps\s+(-?aux|ax|-ef)w*\s*\|\s*grep(\s+-[qiEF]+)*{_TEXT}")
 _PGREP = re.compile(rf"^(?P<parent>timeout\s.*)?pgrep\s+(-f|--full){_TEXT}")
+# In a container or on another machine, they do not see the processes of the check.
+_ELSEWHERE = re.compile(r"\b(exec|ssh)\s.*\b(ps|pgrep)\s")
 _USE_PGREP = "Ask the service itself, or write `pgrep -x PROGRAM`"
 
 
@@ -19,6 +21,8 @@ def check_hazard(entry: Entry) -> str | None:
             "/bin/sh takes `&>` as the start of a background job, so that part of the check "
             "always passes. Write `>/dev/null 2>&1`"
         )
+    if _ELSEWHERE.search(entry.check):
+        return None
     if _PS_GREP.search(entry.check):
         return f"grep finds its own command, so the check always passes. {_USE_PGREP}"
     found = _PGREP.search(entry.check)
