@@ -234,11 +234,11 @@ def _save(
     It becomes `path`, or with `names` takes the first of them that is free in that directory.
     Then root gives it to the owner of the directory.
     """
-    earlier = None
+    earlier, before = None, _identity(path)
 
     def rename(finished: Path) -> None:
         nonlocal path, earlier
-        if names is None and not _may_replace(path, header):
+        if names is None and not _may_replace(path, header, is_new=_identity(path) != before):
             earlier = rename_to_free(path, _names_for_earlier(path))
         path = finished.replace(path) if names is None else rename_to_free(finished, names)
 
@@ -269,8 +269,20 @@ def _save(
     )
 
 
-def _may_replace(path: Path, header: BackupHeader) -> bool:
-    """Return whether a file is missing, empty, or an older whole backup of the same cluster."""
+def _identity(path: Path) -> tuple[int, int] | None:
+    """Return what changes when a file is replaced, or None if there is no file."""
+    try:
+        found = path.stat()
+    except OSError:
+        return None
+    return found.st_ino, found.st_mtime_ns
+
+
+def _may_replace(path: Path, header: BackupHeader, *, is_new: bool) -> bool:
+    """Return whether a file is missing, empty, or an older whole backup of the same cluster.
+
+    `is_new`: another backup has written it during this one, so it may have a higher revision.
+    """
     try:
         with path.open("rb") as file:
             old = KeyFile(file, str(path))
@@ -280,7 +292,8 @@ def _may_replace(path: Path, header: BackupHeader) -> bool:
         return False
     if old.header is None:
         return old.is_empty
-    return old.header.cluster_id == header.cluster_id and old.header.revision <= header.revision
+    is_older = old.header.revision <= header.revision
+    return old.header.cluster_id == header.cluster_id and (is_older or is_new)
 
 
 def _names_for_earlier(path: Path) -> Iterator[str]:

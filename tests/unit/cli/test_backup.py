@@ -551,3 +551,21 @@ def test_the_options_of_import_say_what_the_file_does_not(client, run, tmp_path)
         assert (run("import", str(path), *words)[0], values(client)) == (2, before)
     assert run("import", str(path), "--values", "base64", "--skip-leased")[0] == 0
     assert values(client) == {**before, b"password": b"hunter2"}
+
+
+@pytest.mark.parametrize(("cluster_id", "file_count"), [(5, 1), (6, 2)])
+def test_boards_that_back_up_to_one_file_at_the_same_time_leave_one_file(
+    client, run, tmp_path, monkeypatch, cluster_id, file_count
+):
+    path = tmp_path / "keys.jsonl.gz"
+    run("backup", str(path))
+    read = client._read_for_backup
+
+    def read_before_a_faster_board(node, take):
+        revision = read(node, take)
+        save_copy(tmp_path, YEAR_S, cluster_id=cluster_id, revision=revision + 1).rename(path)
+        return revision
+
+    monkeypatch.setattr(client, "_read_for_backup", read_before_a_faster_board)
+    assert run("backup", str(path))[0] == 0
+    assert (len(list(tmp_path.iterdir())), saved(path).count) == (file_count, 4)
