@@ -82,3 +82,12 @@ def test_a_delete_refuses_a_condition_in_its_body(http, form) -> None:
     http.put("/v1/kv/k", content="old")
     assert http.request("DELETE", "/v1/kv/k", **{form: {"revision": 99}}).status_code == 400
     assert http.request("DELETE", "/v1/kv/k", **{form: {}}).status_code == 200
+
+
+@pytest.mark.parametrize(
+    ("method", "path"),
+    [(one.method, one.path) for one in ENDPOINTS if one.method != "GET" and one.body is None],
+)
+def test_a_write_without_a_body_refuses_a_field(http, method, path) -> None:
+    refused = http.request(method, re.sub(r"{\w+}", "11", path), json={"ttl_s": 60})
+    assert (refused.status_code, "`ttl_s` would have no effect" in refused.text) == (400, True)
