@@ -153,7 +153,8 @@ class Precondition:
             revision = await _revision_of(client, key)
             self._check(revision)
             # Read after the revision: if the key still has that at the write, it has this lease.
-            expiry = await read_result(client.ttl(key))
+            # That is not so for the revision 0, which a key has again after each deletion.
+            expiry = await read_result(client.ttl(key)) if revision else None
             command = Transaction(
                 conditions=(RevisionIs(key=key, revision=revision),),
                 operations=(operation,),

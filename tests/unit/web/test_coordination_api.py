@@ -5,7 +5,8 @@ import re
 import pytest
 from starlette.testclient import TestClient
 
-from raftpi.coordination import EndLease
+from raftpi.command import Delete, Put
+from raftpi.coordination import EndLease, Transaction
 from raftpi.errors import Refused, Timeout
 from raftpi.web import kv_api
 from tests.support.fake_cluster import FakeCluster
@@ -283,6 +284,22 @@ def test_the_kept_lease_may_end_during_the_write(
     cluster.client.ttl = read_and_end
     assert http.put(f"/v1/kv/a?lease=keep{condition}", content=b"2").status_code == status
     assert http.get("/v1/kv/a").status_code == (200 if status == 200 else 404)
+
+
+def test_a_missing_key_has_no_lease_to_keep(http: TestClient, cluster: FakeCluster) -> None:
+    lease = http.post("/v1/leases?ttl=60s").json()["lease"]
+    read_ttl = cluster.client.ttl
+
+    async def read_while_another_writer_has_the_key(key):
+        cluster.client.run(Transaction(operations=(Put(key, "other"),), lease=lease))
+        found = await read_ttl(key)
+        cluster.client.run(Transaction(operations=(Delete(key),)))
+        return found
+
+    cluster.client.ttl = read_while_another_writer_has_the_key
+    assert http.put("/v1/kv/a?lease=keep", content=b"2").status_code == 200
+    http.delete(f"/v1/leases/{lease}")
+    assert http.get("/v1/kv/a").text == "2"
 
 
 @pytest.mark.parametrize("other", ["ttl=5s", "ttl_s=5", "lease=11"])
