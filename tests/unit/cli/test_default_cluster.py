@@ -103,7 +103,7 @@ def test_the_command_names_the_default_only_in_a_terminal(python):
 @pytest.mark.parametrize(
     ("words", "text"),
     [
-        (("put", "k", "v", "--dir", ""), "with an empty --endpoints"),
+        (("put", "k", "v", "--key", ""), "with an empty --key"),
         (("chaos", "kill-leader"), "for injecting faults"),
         (("cluster", "kill", "1"), "there is no cluster in"),
         (("rejoin", "1"), "run it on the board, or name a practice cluster"),

@@ -16,6 +16,7 @@ from raftpi.client import AsyncClient, Client, find_cluster
 from raftpi.errors import UsageError
 from raftpi.local_cluster.files import create_files, write_record
 from raftpi.transport.keys import Trust, TrustedNode, format_trust, make_key_pair, write_key
+from tests import ROOT
 
 NO_OPTIONS = Namespace(endpoints=None, config=None, dir=None, key_file=None, start=False)
 BOARDS_ENDPOINT = "tcp://127.0.0.1:1"
@@ -166,6 +167,25 @@ def test_a_board_ignores_a_practice_cluster_that_does_not_run(board, practice, l
         Path("raftpi-cluster/cluster.json").write_text("")
     assert find(NO_OPTIONS).endpoints == (BOARDS_ENDPOINT,)
     assert find_target(NO_OPTIONS, None).name == "attic"
+
+
+@pytest.mark.parametrize("option", ["--endpoints", "--config", "--dir"])
+def test_an_empty_option_does_not_mean_the_board(practice, option, capsys):
+    Path(find_cluster.BOARD_CONFIG).write_text(BOARD_CONFIG)
+    assert main(["delete", "--prefix", "room/", "--timeout", "0.1", option, ""]) == 2
+    assert f"{option} is empty" in capsys.readouterr().err
+    with pytest.raises(UsageError, match=f"{option} is empty"):
+        find_target(Namespace(**vars(NO_OPTIONS) | {option[2:]: ""}), 1)
+
+
+@pytest.mark.parametrize(("page", "computer"), [("BACKUP.md", "laptop"), ("COMMAND.md", "board")])
+def test_the_cron_lines_of_the_manual_name_the_boards(page, computer, request, monkeypatch):
+    request.getfixturevalue(computer)
+    text = (ROOT / "docs" / page).read_text()
+    (variables,) = re.findall(r"(?m)^\S+ \S+ \* \* \* ((?:\w+=\S+ )*)", text)
+    variables = variables.replace("/etc/raftpi/raftpi.toml", find_cluster.BOARD_CONFIG)
+    run_in_shell(f"set -a; {variables or ':'}", monkeypatch)
+    assert find(NO_OPTIONS).endpoints == (BOARDS_ENDPOINT,)
 
 
 def test_the_settings_of_a_board_do_not_apply_to_the_practice_cluster(board, monkeypatch, capsys):
