@@ -90,7 +90,9 @@ class PageGateway:
             b"".join(part.get("body", b"") for part in parts),
         )
 
-    def subscribe(self, on_event: Callable[[str, str], object]) -> Callable[[], object]:
+    def subscribe(
+        self, on_event: Callable[[str, str], object], path: str = "/v1/events"
+    ) -> Callable[[], object]:
         """Call `on_event(event, data)` for each event; `data` is JSON. Return what ends this."""
 
         async def receive() -> Message:
@@ -100,11 +102,11 @@ class PageGateway:
         async def send(message: Message) -> None:
             # https://html.spec.whatwg.org/multipage/server-sent-events.html
             for block in message.get("body", b"").decode().split("\n\n"):
-                fields = dict(line.split(": ", 1) for line in block.splitlines())
+                fields = dict(line.split(": ", 1) for line in block.split("\n") if line)
                 if "event" in fields:
                     on_event(fields["event"], fields["data"])
 
-        events = self._application(_scope("GET", "/v1/events", {}), receive, send)
+        events = self._application(_scope("GET", path, {}), receive, send)
         return asyncio.ensure_future(events).cancel
 
     # --- what arrives on the channels -------------------------------------------------------

@@ -18,15 +18,15 @@ export async function send(path, { method, body, signal }) {
   return new Response(answer.body, answer);
 }
 
-/** Receive all events, as `onEvent(type, data)`. Return a function that ends this. */
-export function subscribe(onEvent) {
+/** Receive the events at `path`, as `onEvent(type, data)`. Return a function that ends this. */
+export function subscribe(path, onEvent) {
   const id = ++lastId;
   handlers.set(id, ({ event, data }) => {
     const content = JSON.parse(data);
     if (event === 'cluster') for (const node of content.nodes) node.mischief ||= noteOn(node.id);
     onEvent(event, content);
   });
-  gateway.postMessage({ id, subscribe: true });
+  gateway.postMessage({ id, subscribe: true, path });
   return () => {
     handlers.delete(id);
     gateway.postMessage({ id, subscribe: false });

@@ -6,7 +6,7 @@
 // After { kind: 'started' } the page may send requests, and gets an answer to each. It chooses the ids:
 //   { id, method, path, headers, body }   body: text, Uint8Array or nothing
 //     -> { id, status, headers, body }    body: Uint8Array
-//   { id, subscribe: true }               starts to send the events of /v1/events
+//   { id, subscribe: true, path }         starts to send the events at this path
 //     -> { id, event, data } ...          data: JSON text
 //   { id, subscribe: false }              ends this
 //
@@ -66,10 +66,10 @@ async function answer({ id, method, path, headers, body }) {
   }
 }
 
-function subscribe({ id, subscribe: isWanted }) {
+function subscribe({ id, subscribe: isWanted, path }) {
   subscriptions.get(id)?.();
   subscriptions.delete(id);
-  if (isWanted) subscriptions.set(id, gateway.subscribe((event, data) => postMessage({ id, event, data })));
+  if (isWanted) subscriptions.set(id, gateway.subscribe((event, data) => postMessage({ id, event, data }), path));
 }
 
 // --- the start --------------------------------------------------------------------------------

@@ -63,8 +63,9 @@ async def events(request: Request) -> Response:
             "write": [prefix.decode() for prefix in rights.write],
         }
     permissions = json.dumps(can, separators=(",", ":"))
+    prefix = kv_api.name_in_query(request, "prefix")
     await gateway_of(request).feed.refresh()
-    return EventStream(request.app.state.subscribers, permissions, rights)
+    return EventStream(request.app.state.subscribers, permissions, rights, prefix)
 
 
 async def openapi(request: Request) -> Response:
@@ -84,6 +85,8 @@ ENDPOINTS = (
         handler=events,
         allows_limited=True,
         summary="Live events of the cluster, as server-sent events",
+        parameters=(kv_api.PREFIX,),
+        errors=(400,),
         response=ANY,
         media_type=EventStream.media_type,
     ),

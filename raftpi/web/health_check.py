@@ -23,6 +23,7 @@ class HealthCheck:
 
     def __init__(self, clock_us: Callable[[], int]) -> None:
         self.latest: ClusterHealth | None = None
+        self.begun_us = 0  # when the survey of `latest` began
         self._clock_us = clock_us
         self._checked_us = 0
         self._lock = asyncio.Lock()
@@ -32,13 +33,14 @@ class HealthCheck:
         """Return a result that is at most `VALID_US` old."""
         async with self._lock:
             if self.latest is None or self._clock_us() - self._checked_us >= VALID_US:
+                begun_us = self._clock_us()
                 try:
                     self.latest = assess(await client.survey(timeout_s=SURVEY_S))
                 except RaftpiError as error:
                     reason = f"this gateway cannot ask the nodes ({error})"
                     problem = Problem(Kind.CHECK_FAILED.id(), reason, "run `raftpi status --check`")
                     self.latest = ClusterHealth((problem,))
-                self._checked_us = self._clock_us()
+                self.begun_us, self._checked_us = begun_us, self._clock_us()
             return self.latest
 
     async def recent(self, client: AsyncClient, wait_s: float) -> ClusterHealth | None:

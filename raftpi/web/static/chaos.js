@@ -3,15 +3,14 @@ import { fetchFile, formatCount, help, html, PageElement, redraw, request, state
 
 const PHASES = { before: 'Preparing', fault: 'Fault active', after: 'Recovering', judging: 'Checking the result' };
 const RETRY_MS = 2000;
+const ONLY_ADMINS = html`<p class="quiet">Only an admin may inject faults.</p>`;
 const SWITCHED_OFF = html`<details class="quiet"><summary>Fault injection is switched off</summary>On your computer, start a second cluster with
   <code>raftpi cluster start --chaos --dir drills</code>, and open its dashboard. On boards, set <code>raftpi_chaos: true</code> in the inventory,
   or <code>chaos.enabled = true</code> in raftpi.toml.</details>`;
 
-/** Return why no drill can be started now, or an empty string. */
-function obstacle({ cluster, isDisconnected }) {
-  if (isDisconnected) return 'The gateway does not answer.';
-  return cluster.can.break ? '' : 'Only an admin may inject faults.';
-}
+/** Return a text that changes whenever the reason for a refusal may be over. */
+const situation = ({ cluster, drill, isDisconnected }) => JSON.stringify([
+  isDisconnected, cluster.leader, cluster.health?.state, cluster.nodes.map((node) => node.lamp.meaning), drill?.id, !drill?.verdict]);
 
 const currentTerm = ({ term, nodes }) => ({ term, preVotes: nodes.reduce((sum, node) => sum + node.pre_vote_count, 0) });
 
@@ -73,20 +72,22 @@ const drillView = (drill, rogue, end, chooseAnother) => html`
 customElements.define('raft-drills', class extends PageElement {
   catalogue = [];
   selectedName = 'kill-leader';
-  errorText = '';
+  error = null; // `{text, situation}`
+  isSending = false;
   isLoaded = false;
   hiddenId = 0; // the finished drill whose result is no longer shown
   termBefore = null;
 
   /** Send a request; show its error, if any, and return {} then. */
   async send(method, path, body) {
-    this.errorText = '';
+    Object.assign(this, { error: null, isSending: true });
     try {
       return await request(method, path, body);
     } catch ({ detail }) {
-      this.errorText = detail;
+      this.error = { text: detail, situation: situation(state) };
       return {};
     } finally {
+      this.isSending = false;
       this.draw();
     }
   }
@@ -104,6 +105,7 @@ customElements.define('raft-drills', class extends PageElement {
 
   async start(event) {
     event.preventDefault();
+    if (this.isSending) return; // a double click
     const form = new FormData(event.target);
     const sides = {};
     for (const { id } of state.cluster.nodes) (sides[form.get(`side${id}`)] ??= []).push(id);
@@ -145,11 +147,11 @@ customElements.define('raft-drills', class extends PageElement {
   }
 
   formView() {
-    const reason = obstacle(state);
+    const reason = state.isDisconnected ? 'The gateway does not answer.' : '';
     return html`<form class="drill" @submit=${this.start}><p class="notice">${reason}</p><fieldset class="drill" ?disabled=${reason}>
       <fieldset class="drill-kinds" aria-label="Fault" aria-describedby="about">${this.catalogue.map(({ name, title }) => html`
         <label ?data-checked=${name === this.selectedName}><input type="radio" name="drill" .checked=${name === this.selectedName}
-          @change=${() => { this.selectedName = name; this.draw(); }}>${title}</label>`)}</fieldset>
+          @change=${() => { Object.assign(this, { selectedName: name, error: null }).draw(); }}>${title}</label>`)}</fieldset>
       <p id="about">${this.selected.help}</p>
       ${this.nodeFields()}
       <p class="row"><label>For <input type="number" name="duration" min="1" max="60" value="5" aria-describedby="help-duration"> seconds</label>
@@ -165,21 +167,22 @@ customElements.define('raft-drills', class extends PageElement {
   view() {
     const { cluster, drill } = state;
     if (!cluster) return '';
-    if (cluster.can.prefixes) return html`<p class="quiet">${obstacle(state)}</p>`;
+    if (cluster.can.prefixes) return '';
     if (!cluster.chaos) return SWITCHED_OFF;
     if (!this.isLoaded) this.loadCatalogue();
     if (!drill) this.hiddenId = 0; // a restarted gateway numbers its drills from 1 again
     const now = currentTerm(cluster);
     if (drill?.phase === 'before') this.termBefore = now;
+    if (this.error?.situation !== situation(state)) this.error = null;
     const before = this.termBefore;
     const isShown = drill && drill.id !== this.hiddenId && (drill.verdict || drill.phase !== 'ended');
-    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.errorText}</p>
+    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.error?.text}</p>
       ${isShown ? drillView(
         drill,
         // Without pre-vote, each of these pre-votes would have been an election with a new term.
         before && { term_before: before.term, term_after: now.term, term_without_pre_vote: before.term + now.preVotes - before.preVotes },
         () => this.send('DELETE', '/v1/drills/current'),
         () => this.chooseAnother(),
-      ) : this.selected && this.formView()}`;
+      ) : this.selected && (cluster.can.break ? this.formView() : ONLY_ADMINS)}`;
   }
 });

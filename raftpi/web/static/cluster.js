@@ -2,6 +2,7 @@
 import { connectionView, ledSymbol, ledView, nodePositions, percent, termDial } from './drawing.js';
 import { formatCount, help, html, PageElement, state } from './gateway.js';
 import { servicesView } from './services.js';
+import { store, stored } from './storage.js';
 
 // ---------------------------------------------------------------------------------------------
 // The headline
@@ -29,7 +30,8 @@ function warning({ cluster, isDisconnected }) {
 }
 
 /** Return a title and a sentence that describe the state of the cluster. */
-function summary({ cluster, isDisconnected, refusal }) {
+function summary({ cluster, isDisconnected, isResuming, refusal }) {
+  if (isResuming) return ['Connecting…', cluster ? 'The page shows the last known state.' : ''];
   if (refusal) return ['Not connected', `${refusal[0].toUpperCase()}${refusal.slice(1)}. This page tries again.`];
   if (!cluster) return isDisconnected ? ['No answer', 'This gateway does not answer. Trying again.'] : ['…', ''];
   const { nodes, quorum, home } = cluster;
@@ -51,6 +53,16 @@ function toggleColorScheme() {
   const { style } = document.documentElement;
   const isDark = style.colorScheme ? style.colorScheme === 'dark' : matchMedia('(prefers-color-scheme: dark)').matches;
   style.colorScheme = isDark ? 'light' : 'dark';
+  store('color-scheme', style.colorScheme);
+}
+document.documentElement.style.colorScheme = stored('color-scheme') ?? '';
+
+/** Put the health and the keys above all else. A user with rights for a few keys has come for those. */
+function putKeysFirst() {
+  if (document.querySelector('.keys-first')) return;
+  const top = Object.assign(document.createElement('div'), { className: 'keys-first' });
+  top.append(...document.querySelectorAll('.health, .keys'));
+  document.body.prepend(top);
 }
 
 customElements.define('raft-headline', class extends PageElement {
@@ -66,8 +78,9 @@ customElements.define('raft-headline', class extends PageElement {
     const { cluster, isDisconnected } = state;
     const others = cluster?.home ? cluster.nodes.filter(({ id, url }) => url && id !== cluster.home) : [];
     document.body.classList.toggle('disconnected', isDisconnected);
+    if (cluster?.can.prefixes) putKeysFirst();
     return html`<div role="status"><h1>${title}</h1><p>${sentence}</p><p class="notice">${warning(state)}</p></div>
-      ${isDisconnected && others.length ? html`<nav aria-label="Dashboards of the other nodes">Go to ${others.map(({ name, url }) => html`
+      ${isDisconnected && !state.isResuming && others.length ? html`<nav aria-label="Dashboards of the other nodes">Go to ${others.map(({ name, url }) => html`
         <a href=${url}>${name}</a> `)}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
       <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button><raft-logout></raft-logout></p>`;
@@ -129,6 +142,12 @@ function silence({ name }) {
   return cluster.silent.length > 1 ? 'silent' : `silent since ${silentSince(cluster)}`;
 }
 
+const SHORT_NOTICE_LENGTH = 40; // every card has room for so many characters
+
+/** Whether the cards fit on a circle. With a long text, only three do, and only on a wide screen. */
+const fitOnCircle = (nodes) => nodes.every((node) => !(node.needs_person?.length > SHORT_NOTICE_LENGTH))
+  || (nodes.length <= 3 && matchMedia('(min-width: 80rem)').matches);
+
 const nodeView = (node, { x, y }, caughtUp) => html`
   <article class="node" data-node=${node.id} aria-label=${node.name} .style="left:${percent(x)};top:${percent(y)};--y:${y}">
     ${ledView(node.lamp)}
@@ -166,7 +185,7 @@ customElements.define('raft-nodes', class extends PageElement {
     const isNewLeader = state.nowMs() - state.terms.at(-1)?.at_ms < NEW_LEADER_MS;
     const drawn = connections(nodes, isNewLeader).map((one) => connectionView(one, positionOf));
     const caughtUp = this.caughtUp(nodes);
-    return html`<div class="nodes ${nodes.length > 3 ? 'many-nodes' : ''} ${state.services.count ? 'with-services' : ''}"
+    return html`<div class="nodes ${nodes.length > 3 ? 'many-nodes' : ''} ${fitOnCircle(nodes) ? '' : 'as-list'} ${state.services.count ? 'with-services' : ''}"
       .style="--node-count:${nodes.length};--service-count:${state.services.count}">
       <svg class="links" aria-hidden="true">${drawn.map(([line]) => line)}</svg>${drawn.map(([, message]) => message)}
       ${termDial(term, `${quorum.has ? '' : 'no '}quorum ${quorum.alive}/${quorum.voters}`, inContact(state.cluster), positions.reduce((sum, { y }) => sum + y / nodes.length, 0))}

@@ -11,20 +11,20 @@ export async function send(path, options) {
 }
 
 /**
- * Receive all events, as `onEvent(type, data)`. Return a function that ends this.
+ * Receive the events at `path`, as `onEvent(type, data)`. Return a function that ends this.
  * `onError(reason)` is called when the connection breaks. The reason is '' if the gateway gave none.
  */
-export function subscribe(onEvent, onError) {
+export function subscribe(path, onEvent, onError) {
   const controller = new AbortController();
   if (!isLoginShown()) {
-    readEvents(onEvent, controller.signal).catch(() => '').then((reason) => controller.signal.aborted || onError(reason));
+    readEvents(path, onEvent, controller.signal).catch(() => '').then((reason) => controller.signal.aborted || onError(reason));
   }
   return () => controller.abort();
 }
 
 /** Read server-sent events until their end, and return the reason. An `EventSource` cannot send the token. */
-async function readEvents(onEvent, signal) {
-  const response = await send('/v1/events', { signal });
+async function readEvents(path, onEvent, signal) {
+  const response = await send(path, { signal });
   if (!response.ok) return response.status === 503 ? (await response.json()).detail : '';
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';

@@ -1,21 +1,22 @@
 // Reading and writing data: a console for commands, and a simulated sensor that writes every second.
 import { formatCount, help, html, PageElement, redraw, request, state, svg } from './gateway.js';
+import { describeValue, isEnter, nameOf } from './values.js';
 
 // ---------------------------------------------------------------------------------------------
 // Commands and their outcomes
 
-const OUTCOMES = { pending: '… Pending', committed: '✓ Committed', failed: '✗ Failed:', unknown: '? Unknown:', read: '→' };
+const OUTCOMES = { pending: '… Pending', committed: '✓ Committed', unchanged: '– Not changed:', failed: '✗ Failed:', unknown: '? Unknown:', read: '→' };
 const PENDING = { outcome: 'pending', text: '' };
 
 const describeOutcome = ({ outcome, text }) => `${OUTCOMES[outcome]} ${text}`;
 
-const describeEntry = ({ key, value, revision }) => `${key} = ${value} (revision ${revision})`;
 const LISTED_LENGTH = 40; // of a value in a list; GET shows the whole value
-const shorten = (value) => (value?.length > LISTED_LENGTH ? `${value.slice(0, LISTED_LENGTH)}…` : value);
+const shorten = (text) => (text.length > LISTED_LENGTH ? `${text.slice(0, LISTED_LENGTH)}…` : text);
+const describeEntry = (entry, text = describeValue(entry)) => `${nameOf(entry)} = ${text} (revision ${entry.revision})`;
 
 /** Describe one page of a list. `next` is the command for the next page, if there is one. */
 function describeList({ items, more, prefix }) {
-  const entries = items.map((item) => describeEntry({ ...item, value: shorten(item.value) })).join('\n') || 'no keys';
+  const entries = items.map((item) => describeEntry(item, shorten(describeValue(item)))).join('\n') || 'no keys';
   if (!more) return { outcome: 'read', text: entries };
   const { key, key_base64: bytes } = items.at(-1);
   return {
@@ -31,8 +32,9 @@ async function run(command, path = '/client/submit') {
     const answer = await request('POST', path, typeof command === 'string' ? { command } : command);
     if (answer.items) return describeList(answer);
     if (!answer.outcome) return { outcome: 'read', text: describeEntry(answer) };
+    if (answer.changed === false) return { outcome: 'unchanged', text: answer.detail };
     if (!answer.index) return { ...answer, text: `@ revision ${answer.revision}` }; // a transaction
-    return { ...answer, text: `(${answer.acks}/${answer.voters} acks) @ index ${answer.index}${answer.detail ? `: ${answer.detail}` : ''}` };
+    return { ...answer, text: `(${answer.acks}/${answer.voters} acks) @ index ${answer.index}` };
   } catch ({ outcome, detail }) {
     return { outcome, text: detail?.replace(/^outcome unknown: /, '') };
   }
@@ -67,13 +69,23 @@ customElements.define('raft-console', class extends PageElement {
     // Unless the user has gone on to another part of the page while the command was pending.
     const { top, bottom } = this.getBoundingClientRect();
     if (top < innerHeight && bottom > 0) this.querySelector('.answers li').scrollIntoView({ block: 'nearest' });
+    return entry.outcome;
   }
 
-  submit(event) {
+  /** Run the typed command. If it fails, it comes back to be corrected, unless the user is typing the next one. */
+  async submit(event) {
     event.preventDefault();
-    const [input] = event.target;
-    if (input.value) this.enqueue(input.value);
-    input.value = '';
+    const [field] = event.target;
+    const command = field.value;
+    field.value = '';
+    if (command && await this.enqueue(command) === 'failed') field.value ||= command;
+    this.draw();
+  }
+
+  pressKey(event) {
+    if (!isEnter(event)) return;
+    event.preventDefault();
+    event.target.form.querySelector('button').click(); // which does nothing while it is disabled
   }
 
   nextButton({ title, next }) {
@@ -84,16 +96,19 @@ customElements.define('raft-console', class extends PageElement {
     const { write: mayWrite, prefixes } = state.cluster?.can ?? {};
     const isDisabled = state.isDisconnected || !state.cluster;
     const notice = mayWrite === false ? 'Only an admin may write. You can use GET and LIST.' : '';
+    const lineCount = this.querySelector('textarea')?.value.split('\n', 8).length ?? 1;
+    // An <input> would turn a pasted line break into a space.
     // On iPads, only spellcheck="false" keeps quotes straight. Curly ones would be part of the key.
     return html`<p class="notice">${prefixes ? describeRights(prefixes) : notice}</p>
       <form class="command" @submit=${this.submit}>
-        <input aria-label="Command" placeholder=${mayWrite === false && !prefixes ? 'GET key' : 'SET key value'}
-          autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" ?disabled=${isDisabled} aria-describedby="help-command">
+        <textarea aria-label="Command" placeholder=${mayWrite || prefixes?.write.length ? 'SET key value' : 'GET key'}
+          rows=${lineCount} enterkeyhint="go" @keydown=${this.pressKey} @input=${this.draw}
+          autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" aria-describedby="help-command"></textarea>
         <button ?disabled=${isDisabled}>Run</button>
       </form>
       ${help('command', 'SET key value, GET key, CAS key old new, DEL key, LIST prefix. Put quotes around a key that contains spaces. Committed: a majority has stored it on disk. Failed: nothing was changed. Unknown: no answer came, so the command may or may not have been run.')}
-      <p class="row">${(prefixes ? [] : EXAMPLES).map((example) => html`
-        <button ?disabled=${isDisabled || !(mayWrite || isRead(example))} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
+      <p class="row">${(prefixes ? [] : EXAMPLES.filter((example) => mayWrite !== false || isRead(example))).map((example) => html`
+        <button ?disabled=${isDisabled} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
       ${prefixes ? '' : help('example', 'Click on a command to run it.')}
       <ol class="answers" tabindex=${this.commands.length ? 0 : -1} aria-live="polite" aria-label="Answers">${this.commands.map((entry) => html`<li data-outcome=${entry.outcome}><code>${entry.title}</code> ${this.nextButton(entry)}<br>${describeOutcome(entry)}</li>`)}</ol>`;
   }
@@ -150,11 +165,11 @@ customElements.define('raft-sensor', class extends PageElement {
   }
 
   view() {
-    if (state.cluster?.can.prefixes) return '';
+    if (state.cluster?.can.write === false) return '';
     const last = this.readings.at(-1);
     const countOf = (outcome) => `${this.readings.filter((reading) => reading.outcome === outcome).length} ${outcome}`;
     return html`<p class="row"><button aria-pressed=${!!this.timer} aria-describedby="help-sensor" @click=${this.toggle}
-        ?disabled=${!this.timer && (state.isDisconnected || !state.cluster?.can.write)}>${this.timer ? 'Stop the sensor' : 'Start a sensor'}</button>
+        ?disabled=${!this.timer && (state.isDisconnected || !state.cluster)}>${this.timer ? 'Stop the sensor' : 'Start a sensor'}</button>
       <b>${last?.value.toFixed(1)}${last ? ' °C' : ''}</b></p>
       ${last ? html`<p data-outcome=${last.outcome}>${describeOutcome(last)}</p>${readingsView(this.readings)}
         <small>${['committed', 'failed', 'unknown'].map(countOf).join(', ')}</small>` : ''}

@@ -12,14 +12,23 @@ const KEPT_COUNT = 120; // of each kind of event
 /** What the gateway has sent. Every element of the page is drawn from this object alone. */
 export const state = {
   cluster: null, happenings: [], terms: [], samples: [], drill: null, isDisconnected: false, receivedAt: 0,
-  keys: null, locks: null, // tables: `{rows, more}`, with the rows by their id
+  isResuming: false, // disconnected only because the page was hidden
+  keys: null, locks: null, // tables: `{rows, more, stale, prefix}`, with the rows by their id
+  keyPrefix: '', // of the keys that the user wants to see, as in a URL
   services: { count: 0, cards: [], notes: [], events: [] }, // as in raftpi/web/live_services.py
   refusal: '', // why the gateway sends no events to this page, if it says so
   /** The current time on the gateway's clock, to which `at_ms` in the events refers. */
   nowMs() { return (this.cluster?.at_ms ?? 0) + (this.isDisconnected ? 0 : performance.now() - this.receivedAt); },
 };
 
-const elements = [];
+/** Return why a table of `state` may be out of date, or is missing. '' if it is current, or about to come. */
+export function whyNotCurrent(table) {
+  if (state.isDisconnected) return 'There is no connection to the gateway.';
+  if (!state.cluster.quorum.has) return 'The cluster has no quorum: too few of its nodes can reach each other.';
+  return table?.stale ?? '';
+}
+
+const elements = new Set();
 let pendingFrame = 0;
 
 /** Draw all elements again at the next frame. */
@@ -33,7 +42,7 @@ export function redraw() {
 /** An element without shadow DOM that draws its `view()` again after every change of `state`. */
 export class PageElement extends HTMLElement {
   connectedCallback() {
-    elements.push(this);
+    elements.add(this);
     redraw();
   }
 
@@ -67,22 +76,25 @@ export const request = (method, path, body) => exchange(path, {
 /** Return the whole file at `path` as a `Blob`. Throws as `exchange` does. */
 export const fetchFile = (path) => exchange(path, { method: 'GET' }, (response) => response.blob());
 
+let stream = null; // the newest stream of events: `{prefix, openedAt, close}`
+let replacedStream = null;
+
 const append = (name) => (item) => { state[name] = [...state[name], item].slice(-KEPT_COUNT); };
 
 /** Return a function that applies the changes of a table, as raftpi/web/live_data.py describes them. */
-const update = (name) => ({ reset, rows, deleted = [], dropped = [], more }) => {
+const update = (name) => ({ reset, rows, deleted = [], dropped = [], more, stale }) => {
   const table = reset ? new Map() : state[name].rows;
   const changedAt = reset ? -Infinity : performance.now();
   for (const row of rows) table.set(row.id, { ...row, changedAt, isNew: !table.has(row.id) });
   for (const id of deleted) Object.assign(table.get(id), { changedAt, isDeleted: true });
   for (const id of dropped) table.delete(id);
-  state[name] = { rows: table, more };
+  state[name] = { rows: table, more, stale, prefix: stream.prefix };
 };
 
 /** For each type of server-sent event, how it changes `state`. */
 const eventHandlers = {
   past: (past) => Object.assign(state, past),
-  cluster: (cluster) => Object.assign(state, { cluster, receivedAt: performance.now() }),
+  cluster: (cluster) => Object.assign(state, { cluster, receivedAt: performance.now(), isDisconnected: false, isResuming: false, refusal: '' }),
   drill: (drill) => Object.assign(state, { drill }),
   happening: append('happenings'),
   term: append('terms'),
@@ -92,35 +104,56 @@ const eventHandlers = {
   services: (services) => Object.assign(state, { services }),
 };
 
-let unsubscribe;
-let connectedAt = 0;
-
-function connect() {
-  connectedAt = performance.now();
-  unsubscribe = subscribe((type, data) => {
-    eventHandlers[type]?.(data);
-    Object.assign(state, { isDisconnected: false, refusal: '' });
-    redraw();
-  }, showDisconnected);
+function closeReplacedStream() {
+  replacedStream?.close();
+  replacedStream = null;
 }
 
-function showDisconnected(refusal = state.refusal) {
-  Object.assign(state, { isDisconnected: true, refusal });
+/** Open a new stream. The one before stays until then, for a gateway without any stream forgets what it has observed. */
+function connect() {
+  replacedStream = stream;
+  const opened = { prefix: state.keyPrefix, openedAt: performance.now() };
+  stream = opened;
+  opened.close = subscribe(`/v1/events${opened.prefix && `?prefix=${opened.prefix}`}`, (type, data) => {
+    if (stream !== opened) return;
+    closeReplacedStream();
+    eventHandlers[type]?.(data);
+    redraw();
+  }, (refusal) => stream === opened && showDisconnected({ refusal }));
+}
+
+function disconnect() {
+  closeReplacedStream();
+  stream?.close();
+  stream = null;
+}
+
+/** Mark all that the page shows as old. A table stays so until the gateway has sent it anew, which needs a quorum. */
+function showDisconnected(details) {
+  Object.assign(state, { isDisconnected: true, isResuming: false }, details);
+  for (const name of ['keys', 'locks']) state[name] &&= { ...state[name], stale: 'The gateway is reading them again.' };
   redraw();
 }
 
-/** Connect at the start, and again whenever the gateway has sent nothing for `SILENCE_MS`. */
+/** Whether the stream lacks keys that the user wants to see. */
+const needsOtherKeys = () => state.keyPrefix !== stream.prefix && (state.keys?.more || !state.keyPrefix.startsWith(stream.prefix));
+
+/** Connect at the start, for other keys, and whenever the gateway has sent nothing for `SILENCE_MS`. */
 function keepConnected() {
-  // A hidden page needs no events. A browser opens only six connections to a gateway, for all its tabs together.
   if (document.hidden) {
-    unsubscribe?.();
-    connectedAt = 0;
-    return;
+    // A hidden page needs no events. A browser opens only six connections to a gateway, for all its tabs together.
+    if (stream) showDisconnected({ isResuming: true });
+    disconnect();
+  } else if (!stream) {
+    connect();
+  } else if (performance.now() - Math.max(stream.openedAt, state.receivedAt) >= SILENCE_MS) {
+    showDisconnected();
+    disconnect();
+    connect();
+  } else if (!state.isDisconnected && !replacedStream && needsOtherKeys()) {
+    Object.assign(state, { keys: null, locks: null });
+    connect();
   }
-  if (connectedAt && performance.now() - Math.max(connectedAt, state.receivedAt) < SILENCE_MS) return;
-  if (connectedAt) showDisconnected();
-  unsubscribe?.();
-  connect();
 }
 
 keepConnected();

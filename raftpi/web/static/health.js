@@ -10,10 +10,10 @@ customElements.define('raft-health', class extends PageElement {
     const health = state.cluster?.health;
     if (!health) return html`<h2>Checking the health…</h2>`;
     const title = html`<h2 data-health=${health.state}>${health.summary}</h2>`;
-    const notes = (health.notes ?? []).map((note) => html`<small>${note}</small>`);
+    const notes = (state.cluster.can.prefixes ? [] : health.notes ?? []).map((note) => html`<small>${note}</small>`);
     if (!health.problems.length) return html`${title}${notes}`;
     // During a drill, a list that grows and shrinks would move the buttons below it.
-    return html`<details ?open=${!state.cluster.chaos}><summary>${title}</summary>
+    return html`<details ?open=${!state.cluster.chaos && !state.cluster.can.prefixes}><summary>${title}</summary>
       <ul>${health.problems.map(({ reason, remedy }) => html`
         <li><b>${withCode(reason)}</b> <small>${withCode(remedy)}</small></li>`)}</ul></details>${notes}`;
   }

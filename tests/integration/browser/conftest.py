@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
+from raftpi.client import Client
 from raftpi.local_cluster import processes
 from raftpi.local_cluster.cluster import LocalCluster
 from tests import ROOT
@@ -22,7 +23,7 @@ IMAGES = ROOT / "docs" / "images"
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option --pictures. Look at the pictures before you commit them."""
-    text = "write the screenshots of the dashboard to docs/images, for the README"
+    text = "write the screenshots of the dashboard to docs/images, for the manual"
     parser.addoption("--pictures", action="store_true", help=text)
 
 
@@ -50,6 +51,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
         yield cluster
     finally:
         cluster.clean()
+
+
+@pytest.fixture
+def client(cluster: LocalCluster) -> Iterator[Client]:
+    """Yield a client. The store is empty at the start and at the end."""
+    with Client([node.client for node in cluster.nodes], 20) as client:
+        client.delete_prefix("", allow_empty=True)
+        yield client
+        client.delete_prefix("", allow_empty=True)
 
 
 @pytest.fixture

@@ -65,15 +65,17 @@ class Dashboard:
 
     def start_drill(self) -> None:
         """Start the chosen drill; try again if the cluster is not healthy enough for it yet."""
-        refusal = self.page.get_by_role("alert").filter(has_text=re.compile(r"\w"))
         for _ in range(MAX_REFUSAL_COUNT):
-            self.page.get_by_role("button", name="Inject fault").click()
-            expect(self.drill.or_(refusal)).to_be_visible()
-            if self.drill.is_visible():
+            with self.page.expect_response(
+                lambda one: one.request.method == "POST" and one.url.endswith("/v1/drills")
+            ) as answer:
+                self.page.get_by_role("button", name="Inject fault").click()
+            if answer.value.ok:
+                expect(self.drill).to_be_visible()
                 return
             self.visit.ignore("/v1/drills")
             self.expect_healthy()
-        raise AssertionError(refusal.text_content())
+        raise AssertionError(answer.value.text())
 
     def expect_passed(self) -> None:
         """Wait for the result; no acknowledged write may be lost."""
@@ -107,6 +109,7 @@ class Dashboard:
     def run(self, command: str) -> Locator:
         """Run a command in the console, and return the line with its answer."""
         box = self.page.get_by_role("textbox", name="Command")
+        expect(self.page.get_by_role("button", name="Run", exact=True)).to_be_enabled()
         box.fill(command)
         box.press("Enter")
         return self.page.locator("[data-outcome]", has_text=command).first

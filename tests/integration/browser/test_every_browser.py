@@ -130,8 +130,8 @@ def log_in(window: Window, url: str, token: str) -> None:
 
 
 def write(window: Window, command: str) -> None:
-    wait_for(window, "document.querySelector('.command input:enabled') !== null")
-    window.type(".command input", command)
+    wait_for(window, "document.querySelector('.command button:enabled') !== null")
+    window.type(".command textarea", command)
     window.click(".command button")
     wait_for_text(window, ".answers li", rf"{command}\s+✓ Committed")
 
@@ -194,7 +194,7 @@ def test_a_class_uses_the_dashboard_and_a_lesson(
         width, height = window.evaluate(LED_SIZE)
         assert width == height
         assert window.evaluate("getComputedStyle(document.querySelector('line')).stroke") != "none"
-        assert window.evaluate("document.querySelector('.command input').spellcheck") is False
+        assert window.evaluate("document.querySelector('.command textarea').spellcheck") is False
 
     boards.gateways[0].kill()
     wait_for_text(window, "h1", "pi1 does not answer")

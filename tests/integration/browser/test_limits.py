@@ -112,4 +112,4 @@ def test_a_swap_that_did_not_match_says_so(open_dashboard: Callable[..., Dashboa
     dashboard = open_dashboard()
     dashboard.run("SET swapped 1")
     answer = dashboard.run("CAS swapped 2 3")
-    expect(answer).to_contain_text("not swapped: the key has another value")
+    expect(answer).to_contain_text("Not changed: not swapped: the key has another value")

@@ -1,7 +1,7 @@
 """The page shows the keys and locks live, whatever texts they have and however many there are."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -22,15 +22,6 @@ OpenDashboard = Callable[..., Dashboard]
 HTML = "<img src=x onerror=alert(1)> & <b>bold</b>"
 KEY_COUNT = 5000
 SENSOR = "dashboard/sensor-"
-
-
-@pytest.fixture
-def client(cluster: LocalCluster) -> Iterator[Client]:
-    """Yield a client. The store is empty at the start and at the end."""
-    with Client([node.client for node in cluster.nodes], 20) as client:
-        client.delete_prefix("", allow_empty=True)
-        yield client
-        client.delete_prefix("", allow_empty=True)
 
 
 def row(dashboard: Dashboard, table: str, name: str) -> Locator:

@@ -41,7 +41,7 @@ def test_a_user_stays_logged_in_until_she_logs_out(site, visit):
     expect(page.get_by_role("button", name="Log out")).to_be_visible()
     other = page.context.new_page()
     other.goto(site.url)
-    expect(other.get_by_text("The cluster is healthy")).to_be_visible()
+    expect(other.locator("[data-health]")).to_be_visible()
     other.get_by_role("button", name="Log out").click()
     expect_login(other)
     expect_login(page)
@@ -50,7 +50,7 @@ def test_a_user_stays_logged_in_until_she_logs_out(site, visit):
 
 def test_a_removed_token_leaves_the_page_and_the_browser(site, visit):
     log_in(visit, site.token)
-    expect(visit.page.get_by_text("The cluster is healthy")).to_be_visible()
+    expect(visit.page.locator("[data-health]")).to_be_visible()
     remove_token(site.tokens, "attic")
     expect_login(visit.page)
     expect(visit.page.get_by_role("alert")).to_have_text("Your token is no longer valid.")
@@ -68,7 +68,7 @@ def test_a_server_on_another_port_receives_no_credential(site, visit):
     old_cookie = {"name": "raftpi_token", "value": site.token, "url": site.url, "httpOnly": True}
     page.context.add_cookies([old_cookie])
     log_in(visit, site.token)
-    expect(page.get_by_text("The cluster is healthy")).to_be_visible()
+    expect(page.locator("[data-health]")).to_be_visible()
     server = ServerThread(service)
     try:
         page.goto("http://{}:{}/".format(*server.address))

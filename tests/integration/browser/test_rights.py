@@ -1,5 +1,6 @@
 """A token with rights in a real browser: its dashboard, and a page of a named origin."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -67,7 +68,7 @@ def test_a_token_that_may_read_can_use_get_and_list(chromium: Browser, site: Sit
     expect(dashboard.run("GET set-points/heat")).to_contain_text("set-points/heat = 21")
     page.get_by_role("button", name="LIST").click()
     expect(page.locator(".answers li", has_text="LIST")).to_contain_text("set-points/heat = 21")
-    expect(page.get_by_role("button", name="SET mode eco")).to_be_disabled()
+    expect(page.get_by_role("button", name=re.compile("SET|Add|sensor|Inject"))).to_have_count(0)
     for value in range(3):  # so many answers that their list has a scroll bar
         expect(dashboard.run(f"SET set-points/heat {value}")).to_contain_text("Failed")
     assert site.client.get("set-points/heat").value == b"21"

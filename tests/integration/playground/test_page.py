@@ -15,6 +15,7 @@ from raftpi.verification.sim.plan import PlanOverrides
 from raftpi.verification.sim.run import run_seed
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.chromium import OTHER_MACHINE
+from tests.integration.browser.editor import Editor
 from tests.integration.playground.conftest import StaticServer
 from tests.integration.playground.visitor import (
     STAGE,
@@ -129,7 +130,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     if display == "light":
         page.get_by_role("button", name="DEL mode").click()
         answer = page.get_by_role("list", name="Answers")
-        expect(answer).to_contain_text("Committed")
+        expect(answer).to_contain_text("Not changed")
         expect(answer).to_be_in_viewport(ratio=1)
         assert page.evaluate("scrollY") == 0
     leader = kill_leader(page)
@@ -139,6 +140,12 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     expect(story).to_contain_text(re.compile(f"{leader} is back.*none is lost", re.S))
     expect(page.get_by_role("region", name="Keys")).to_contain_text("There are no keys yet")
     page.screenshot(path=tmp_path / f"{display}-back.png")
+    if display == "phone":
+        editor = Editor(page)
+        page.get_by_role("button", name="SET mode eco").click()
+        editor.open("mode").fill("boost")
+        editor.press("Save")
+        expect(editor.button("mode")).to_have_text("boost")
     if display == "dark":
         # The sentence follows faults that come by other ways.
         page.get_by_text("Cut the network in two").click()

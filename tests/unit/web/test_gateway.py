@@ -55,6 +55,28 @@ def test_the_cluster_document_keeps_the_numbers_of_an_offline_node(cluster: Fake
     assert second["url"] == "http://pi2:8000"
 
 
+def test_the_health_never_contradicts_the_quorum(cluster: FakeCluster) -> None:
+    def shown() -> object:
+        document: Any = cluster.feed.cluster()
+        return document["quorum"]["has"], document["health"] and document["health"]["state"]
+
+    def survey(health: ClusterHealth) -> None:
+        cluster.feed.health.latest, cluster.feed.health.begun_us = health, cluster.now_us
+
+    cluster.publish_healthy()
+    survey(ClusterHealth(()))
+    assert shown() == (True, "healthy")
+    cluster.status_feeds.disconnected = {2, 3}
+    cluster.publish(make_status(1, role="follower", leader=0, alive_count=1))
+    assert shown() == (False, "down")
+    survey(cluster.feed.health_by_statuses())
+    cluster.status_feeds.disconnected = set()
+    cluster.publish_healthy()
+    assert shown() == (True, None)
+    survey(ClusterHealth(()))
+    assert shown() == (True, "healthy")
+
+
 def test_the_leader_says_which_members_are_silent_and_since_when(cluster: FakeCluster) -> None:
     leader = make_status(1, silent=("pi2",), silent_us=90_000_000, spare_count=0)
     cluster.publish(leader, make_status(3))
@@ -206,6 +228,7 @@ async def run_pending_tasks() -> None:
 def test_the_services_are_followed_only_while_somebody_looks(cluster: FakeCluster) -> None:
     async def scenario() -> None:
         cluster.client.holders = Holders({"heater": Holding("pi2", 5, None)}, frozenset(), 0)
+        cluster.publish_healthy()
         old = Problem(Kind.NO_HOLDER.id("heater"), "heater runs on no board", "look")
         browser = Browser(cluster.subscribers())
         await run_pending_tasks()

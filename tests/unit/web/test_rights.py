@@ -288,6 +288,24 @@ def test_the_services_are_only_for_tokens_that_may_read_them(tmp_path, monkeypat
 
 
 @pytest.mark.usefixtures("without_pauses")
+@pytest.mark.parametrize(
+    ("prefix", "found"),
+    [("att", {"attic/a", "attic/new"}), ("attic/n", {"attic/new"}), ("s", set())],
+)
+def test_a_filter_adds_nothing_to_the_rights(tmp_path, prefix, found) -> None:
+    async def scenario() -> None:
+        gateway = filled(tmp_path)
+        stream = await gateway.ask("writer", f"GET /v1/events?prefix={prefix}")
+        for name in (b"attic/new", b"safe/new"):
+            gateway.client.write(Put(key=name, value=b"1"))
+        await settle()
+        names = {"attic/a", "attic/new", "safe/pin", "safe/new"}
+        assert {name for name in names if f'"{name}"'.encode() in stream.body} == found
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.usefixtures("without_pauses")
 def test_each_dashboard_gets_only_what_its_token_may_read(tmp_path: Path) -> None:
     async def scenario() -> None:
         gateway = filled(tmp_path)

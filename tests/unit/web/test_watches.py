@@ -686,11 +686,13 @@ def test_the_dashboard_follows_keys_and_locks(
         client.write(Put(key=b"a", value=b"x" * 1000))
         dashboard = Caller(app, "/v1/events")
         [filled] = await next_events(dashboard, "keys")
-        row = {"id": 1, "name": "a", "value": "x" * 100 + "…", "revision": 11}
-        assert filled == {"reset": True, "rows": [row], "more": False}
+        row = {"id": 1, "key": "a", "name": "a", "value": "x" * 100 + "…", "revision": 11}
+        rows = [row | {"shown": "beginning"}]
+        assert filled == {"reset": True, "rows": rows, "more": False, "stale": ""}
         client.run(Transaction(operations=(Put(key=b"\xff", value=b"\xff"), Delete(key=b"a"))))
         [changed] = await next_events(dashboard, "keys")
-        assert changed["rows"] == [{"id": 2, "name": "\\xff", "value": "(1 byte)", "revision": 12}]
+        row = {"id": 2, "key": "%FF", "name": "\\xff", "value": "(1 byte)", "revision": 12}
+        assert changed["rows"] == [row | {"shown": "size"}]
         assert changed["deleted"] == [1]
         client.run(Transaction(ttl_ms=2000))
         client.run(Lock(name=b"heater", lease=13, value=b"pi1"))
@@ -726,6 +728,7 @@ def test_a_table_keeps_the_rows_that_changed_last() -> None:
         "deleted": [3],
         "dropped": [2],
         "more": True,
+        "stale": "",
     }
     rows: Any = table.document()["rows"]
     assert len(rows) == ROW_COUNT
@@ -740,7 +743,10 @@ def test_the_dashboard_tries_again_after_an_error(
     async def scenario(app: Starlette, client: FakeClient) -> None:
         client.failure = RaftpiError("no quorum")
         dashboard = Caller(app, "/v1/events")
-        while b"event: keys" not in dashboard.body:
+        reasons = []
+        while "" not in reasons:
             await asyncio.sleep(0.002)
+            reasons += [data["stale"] for event, data in dashboard.take() if event == "keys"]
+        assert reasons == ["The gateway cannot read them: no quorum", ""]
 
     run(cluster, scenario)

@@ -1,0 +1,33 @@
+"""The table of keys and its editor, with the actions of a user."""
+
+from playwright.sync_api import Locator, Page, expect
+
+
+class Editor:
+    """`field` has the value in the open dialog, and `names` are those of the table's rows."""
+
+    def __init__(self, page: Page) -> None:
+        self.page = page
+        self.keys = page.get_by_role("region", name="Keys", exact=True)
+        self.names = self.keys.get_by_role("rowheader")
+        self.filter = page.get_by_role("searchbox")
+        self.dialog = page.get_by_role("dialog")
+        self.field = self.dialog.get_by_role("textbox", name="value")
+
+    def button(self, key: str) -> Locator:
+        """Return the value of a key in the table."""
+        name = self.page.get_by_role("rowheader", name=key, exact=True)
+        return self.keys.get_by_role("row").filter(has=name).get_by_role("button")
+
+    def open(self, key: str) -> Locator:
+        """Open a key, and return `field`."""
+        self.button(key).click()
+        return self.field
+
+    def press(self, button: str) -> None:
+        """Click on a button of the dialog."""
+        self.dialog.get_by_role("button", name=button, exact=True).click()
+
+    def expect_result(self, outcome: str, text: str) -> None:
+        """Wait for the result of a write."""
+        expect(self.keys.locator(f"[data-outcome={outcome}]:visible")).to_contain_text(text)
