@@ -4,6 +4,7 @@
 - name: Read who has access
   hosts: raftpi
   gather_facts: false
+  environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   tasks:
     - name: Read who has access
       ansible.builtin.include_role:
