@@ -73,7 +73,7 @@ def add_sim(commands: Commands) -> None:
     sim.add_argument(
         "--record",
         metavar="FILE",
-        help="save the run of --seed, to show it step by step (docs/FORMAT.md, Recordings)",
+        help="save the run of --seed, to show it step by step (docs/FORMAT.md#recordings)",
     )
     sim.add_argument("--json", action="store_true", help="print JSON")
 
