@@ -100,7 +100,10 @@ def _add_backups(actions: Commands) -> None:
         help="keep N whole copies of this cluster, and delete older ones (default: keep all)",
     )
     text = "write the newest whole backup to standard output"
-    example = "raftpi kubernetes newest-backup > keys.new && mv keys.new keys-$(date +%s).jsonl.gz"
+    example = (
+        "raftpi kubernetes newest-backup > keys.new \\\n"
+        "    && mv keys.new keys-$(date +%s).jsonl.gz"
+    )
     newest = bare_command(
         actions, "newest-backup", text, example, "raftpi.cli.commands.kubernetes_backups:newest"
     )
