@@ -6,6 +6,7 @@
 //   { asks: true }      which nodes do you run?
 //   { runs: id, at }    I run this node since `at`. A window that has run it for longer ends it.
 //   { kills: id, downMs }   whoever runs this node: end it, and start it again after this time
+import { nameNodes } from './node-names.js';
 import { loadPython } from './python.js';
 
 const ANSWER_MS = 300; // how long a window waits for the others; a hidden one answers as fast
@@ -121,6 +122,8 @@ addEventListener('pageshow', ({ persisted }) => persisted && location.reload());
 // The gateway
 
 export const gateway = new Worker(new URL('gateway-worker.js', import.meta.url), { type: 'module', name: 'gateway' });
+// The first listener, so that all others get the names.
+gateway.addEventListener('message', ({ data }) => nameNodes(data));
 
 function startGateway() {
   return new Promise((resolve, reject) => {

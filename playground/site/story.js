@@ -7,6 +7,7 @@ const BACK_MS = 30_000; // a killed node that is not back after this time was en
 const STALL_MS = 1000; // on a busy computer, a node can be offline this long without a fault
 const WRITE_INTERVAL_MS = 100;
 const COUNTER_TTL_S = 60; // removes the key if the page cannot
+const LATE = 'This page is late with the news from the nodes, as happens on a busy computer. It shows the last known state.';
 const WORDS = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven'];
 
 const list = new Intl.ListFormat('en-GB');
@@ -122,7 +123,7 @@ customElements.define('raft-story', class extends PageElement {
     if (isDrillRunning() || drill?.id !== this.result?.drillId || state.nowMs() - this.result?.offlineAtMs > STALL_MS) this.result = null;
     if (this.result) this.result.offlineAtMs = cluster.nodes.every((node) => node.online) ? undefined : this.result.offlineAtMs ?? state.nowMs();
     const sentence = isDrillRunning() ? `Fault injection: ${drill.title}. ${describeCluster()}` : this.describeKill() || describeCluster();
-    return html`<p role="status">${isDisconnected ? 'The page gets no news from the nodes at the moment.' : sentence}</p>
+    return html`<p role="status">${isDisconnected ? LATE : sentence}</p>
       <button class="primary" ?disabled=${!cluster.leader || isDisconnected} @click=${this.kill}>Kill the leader</button>`;
   }
 });
