@@ -19,7 +19,7 @@ class Session:
     """Answers requests. Both are JSON objects, and times are microseconds.
 
     - `{"open": FRAGMENT}` begins the run of a link, and runs it to its end. The answer has
-      `recording`, `at_us`, `seed`, `captions`, `lesson`, `lessons` and `notice`.
+      `recording`, `at_us`, `seed`, `captions`, `lesson`, `task`, `lessons` and `notice`.
     - `{"run": TIME}` goes on to this time, and `{"step": true}` to that of the next step. The
       answer has the new `steps`.
     - `{"act": TEXT, "at_us": TIME}` drops all that came after this time, and acts. The answer has
@@ -79,7 +79,7 @@ class Session:
         return steps
 
     def _open(self, link: Link) -> Document:
-        run, captions, title = _begin(link)
+        run, captions, title, task = _begin(link)
         if link.actions and link.left_us is None:
             link = replace(link, left_us=run.now_us)
         notice, script_count = None, len(run.actions)
@@ -102,12 +102,14 @@ class Session:
             "seed": run.setup.seed,
             "captions": captions,
             "lesson": link.lesson,
+            "task": task,
             "lessons": [
                 {
                     "name": one.name,
                     "title": one.title,
                     "summary": one.summary,
                     "difference": one.difference,
+                    "introduced": one.introduced,
                 }
                 for one in LESSONS.values()
             ],
@@ -145,19 +147,26 @@ class Session:
         return {"keep": keep, "steps": self._new_steps()}
 
 
-def _begin(link: Link) -> tuple[LiveRun, list[tuple[int, str]], str]:
-    """Return the run of a link before the visitor's own actions, its captions and its title."""
+def _begin(link: Link) -> tuple[LiveRun, list[tuple[int, str]], str, Document | None]:
+    """Return the run of a link before the visitor's own actions, its captions, title and task."""
     if link.lesson is None:
-        return LiveRun(link.setup), [], f"A live run with seed {link.setup.seed}"
+        return LiveRun(link.setup), [], f"A live run with seed {link.setup.seed}", None
     if link.lesson not in LESSONS:
         name = link.lesson[:SHOWN_LENGTH]
         raise LinkError(f"There is no lesson {name!r}. The lessons are: {', '.join(LESSONS)}.")
     lesson = LESSONS[link.lesson]
-    run, captions = play(lesson)
+    run, captions, task_link = play(lesson)
+    task = {
+        "actions": lesson.task.actions,
+        "result": lesson.task.result,
+        "link": write_link(task_link),
+        "at_us": task_link.at_us,
+        "lesson_end_us": run.now_us,
+    }
     kept = run.actions[: link.kept_count]
     if link.left_us is not None and (link.left_us < run.now_us or kept != run.actions):
         run = _run_again(run.setup, kept, link.left_us)
-    return run, _up_to(captions, run.now_us), lesson.title
+    return run, _up_to(captions, run.now_us), lesson.title, task
 
 
 def _run_again(setup: Setup, actions: Iterable[tuple[int, str]], end_us: int) -> LiveRun:

@@ -99,18 +99,18 @@ const NODE_COLORS = [
 const colorsLegend = NODE_COLORS.map(([text, color, role]) => html`<span data-color=${color} data-sample=${role}><i class="disc"></i> ${text}</span>`);
 
 function nodeView(scene, node) {
-  const { recording, toldStep, nowUs, layout, leader, selected, onSelect } = scene;
+  const { recording, toldStep, nowUs, layout, leader, selected, onSelect, hasTerms } = scene;
   const [name, led, vote] = [recording.nameOf(node.id), ledOf(node), voteOf(scene, node)];
   const [role, ...notes] = labelsOf(node, leader);
   const centre = layout.centres.get(node.id);
   const hasTimer = node.timer && !isOff(node);
   return html`<button data-node=${node.id} data-color=${led.color} data-role=${roleOf(node)} ?data-active=${recording.steps[toldStep].node === node.id}
-    aria-label=${[name, `term ${node.term}`, vote, role, ...notes].join(', ')} aria-expanded=${selected?.node === node.id}
+    aria-label=${[name, ...(hasTerms ? [`term ${node.term}`, vote] : []), role, ...notes].join(', ')} aria-expanded=${selected?.node === node.id}
     style=${placeAt(centre)} @click=${() => onSelect?.({ node: node.id })}>
     <svg class="timer" viewBox="0 0 100 100" visibility=${hasTimer ? 'visible' : 'hidden'}>
       <path d="M 23 88.5 A 47 47 0 1 1 77 88.5"/>
       <path d="M 23 88.5 A 47 47 0 1 1 77 88.5" pathLength="1" stroke-dasharray="${hasTimer ? timerOf(node, nowUs).toFixed(3) : 0} 2"/></svg>
-    <span class="disc"><b>${name}</b> <span>term ${node.term}</span> <small>${vote}</small></span>
+    <span class="disc"><b>${name}</b> ${hasTerms ? html`<span>term ${node.term}</span> <small>${vote}</small>` : ''}</span>
     <span class="role">${ledSymbol(led)} ${role}</span>
     <span class="notes" ?data-above=${centre.y > HEIGHT * 0.7}>${notes.map((note) => html`<em>${note}</em> `)}</span>
   </button>`;
@@ -184,13 +184,13 @@ function messageButton({ recording, selected, onSelect }, { message, isLost }, {
 
 // ---------------------------------------------------------------------------------------------
 
-/** The cluster. A selection is `{node}`, `{link: [a, b]}` or `{message}`. */
-export function clusterView(moment, { selected, onSelect } = {}) {
+/** The cluster. A selection is `{node}`, `{link: [a, b]}` or `{message}`. Without `hasTerms`, the nodes show no term and no vote. */
+export function clusterView(moment, { selected, onSelect, hasTerms = true } = {}) {
   const { recording, step, timeUs, toldStep = step } = moment;
   const nodes = nodesAt(moment);
   const layout = layoutOf(nodes);
   const nowUs = timeUs ?? recording.steps[step].time_us;
-  const scene = { recording, step, toldStep, nowUs, layout, leader: newestLeader(nodes), cut: new Set(recording.cutAt(step)), selected, onSelect };
+  const scene = { recording, step, toldStep, nowUs, layout, leader: newestLeader(nodes), cut: new Set(recording.cutAt(step)), selected, onSelect, hasTerms };
   const pairs = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a, b]));
   return html`<div class="cluster-view">
     <div><div class="ring" style="--radius:${layout.radius}">

@@ -6,8 +6,10 @@ export class LiveRun {
   endUs = 0;
   hash = '';
   isOver = false;
-  /** The lesson that the visitor has left with an action: its `name`, its final `task` if known, and `timeUs` of the last caption before. */
+  /** The lesson that the visitor has left with an action: one of `lessons`, with `timeUs` of the caption to go back to. */
   leftLesson = null;
+  /** Whether the lesson was left at the moment at which its `task` begins. */
+  isTask = false;
   #simulator;
 
   /** Begin the run that the fragment of an address describes. */
@@ -25,6 +27,7 @@ export class LiveRun {
     this.notice = answer.notice ?? '';
     this.seed = answer.seed;
     this.lessons = answer.lessons;
+    this.task = answer.task;
     this.lesson = this.lessons.find(({ name }) => name === answer.lesson) ?? null;
     this.captions = answer.captions.map(([timeUs, text]) => ({ timeUs, step: this.recording.stepAt(timeUs), text }));
     if (link.has('left')) this.#leaveLesson(Number(link.get('left')));
@@ -34,8 +37,9 @@ export class LiveRun {
   #leaveLesson(leftUs) {
     if (!this.lesson) return;
     const caption = this.captions.findLast(({ timeUs }) => timeUs <= leftUs);
-    const task = this.captions.at(-1)?.text.match(/\bTry\b.*/)?.[0];
-    Object.assign(this, { leftLesson: { name: this.lesson.name, task, timeUs: caption?.timeUs }, lesson: null, captions: [] });
+    const isTask = leftUs === this.task.at_us;
+    const leftLesson = { ...this.lesson, timeUs: isTask ? this.task.lesson_end_us : caption?.timeUs };
+    Object.assign(this, { leftLesson, isTask, lesson: null, captions: [] });
   }
 
   #take({ steps = [], end_us: endUs, hash, is_over: isOver }) {

@@ -5,7 +5,7 @@ import { followWithAddress, keepAddress, writeAddress } from './address.js';
 import { clusterView } from './cluster-view.js';
 import { controlsView, jumpsView, seconds } from './controls.js';
 import { EXAMPLES, fetchRecording, recordingListView, saveRecording } from './files.js';
-import { differenceView, goOn, lessonListView, lessonView } from './lesson.js';
+import { differenceView, goBack, goOn, introducedPart, lessonListView, lessonView } from './lesson.js';
 import { LiveRun } from './live-run.js';
 import { logGridView } from './log-grid.js';
 import { nodesAt } from './node.js';
@@ -78,7 +78,8 @@ function show(player) {
   tell([laterError, live?.notice].filter(Boolean).join(' '));
   document.querySelector('.setup')?.reset();
   if (state.isOpening) return;
-  document.querySelector(live?.lesson ? '.lesson .primary' : 'h1').focus({ preventScroll: true });
+  document.querySelector(live?.lesson ? '.lesson .primary' : live?.isTask ? '.caption' : 'h1').focus({ preventScroll: true });
+  if (live?.lesson || live?.isTask) scrollTo(0, 0);
   if (live && !live.endUs && !live.lesson && !state.notice && !matchMedia('(prefers-reduced-motion: reduce)').matches) player.play();
 }
 
@@ -163,7 +164,7 @@ const KEYS = {
 };
 
 // The keys of a presenter's remote control.
-const LESSON_KEYS = { PageDown: goOn, PageUp: (player) => player.previousCaption() };
+const LESSON_KEYS = { PageDown: goOn, PageUp: goBack };
 
 function onKey(event) {
   const { player } = state;
@@ -174,7 +175,7 @@ function onKey(event) {
     selection.onKey(event);
     return;
   }
-  if (LESSON_KEYS[key] && player.live?.lesson && !openList()) {
+  if (LESSON_KEYS[key] && (player.live?.lesson || player.live?.isTask) && !openList()) {
     event.preventDefault();
     LESSON_KEYS[key](player);
   }
@@ -226,13 +227,15 @@ function journalView({ recording, step, live }) {
 
 function runView(player) {
   const { live, moment } = player;
+  const introduced = introducedPart(player);
   // In a recording, only a message has something to show.
   const onSelect = (selected) => (live || 'message' in selected) && selection.open(selected);
-  return html`<main class="run" ?inert=${state.isOpening} data-busy=${player.isBusy} ?data-live=${live} ?data-lesson=${live?.lesson}>
-    ${sentenceView(player, state.note)}
+  return html`<main class="run" ?inert=${state.isOpening} data-busy=${player.isBusy} ?data-live=${live} ?data-lesson=${live?.lesson}
+    ?data-left-lesson=${live?.leftLesson} data-introduced=${introduced ?? 'all'}>
+    ${introduced ? html`<div class="sentence"><h1 tabindex="-1">How computers agree</h1></div>` : sentenceView(player, state.note)}
     <div class="side">${live ? lessonView(player) : ''}
       <section class="logs panel" aria-label="Logs" style="--node-count:${nodesAt(moment).length}">${logGridView(moment)}</section>${journalView(player)}</div>
-    <section class="cluster" aria-label="Nodes">${clusterView(moment, { selected: selection.current, onSelect })}</section>
+    <section class="cluster" aria-label="Nodes">${clusterView(moment, { selected: selection.current, onSelect, hasTerms: introduced !== 'nodes' })}</section>
     ${live?.lesson ? differenceView(live.lesson) : ''}
     ${selection.current ? menuView(moment, selection.current, live && act) : ''}
     ${live ? toolsView(player, { act, begin }) : ''}${controlsView(player)}${jumpsView(player)}${live ? shareView(player) : ''}</main>`;

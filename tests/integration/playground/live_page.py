@@ -9,6 +9,10 @@ from playground.python.simulation.session import Session
 
 # For the start of Python on a busy machine.
 START_TIMEOUT_MS = 90_000
+IS_ON_TOP = """(element) => {
+  const { x, y, width, height } = element.getBoundingClientRect();
+  return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+}"""
 
 
 def in_cpython(fragment: str) -> dict[str, Any]:

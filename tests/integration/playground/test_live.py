@@ -16,7 +16,7 @@ from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.chromium import OTHER_MACHINE
 from tests.integration.playground.conftest import StaticServer, serving
 from tests.integration.playground.examples import path_of
-from tests.integration.playground.live_page import LivePage, in_cpython, link_to
+from tests.integration.playground.live_page import IS_ON_TOP, LivePage, in_cpython, link_to
 from tests.integration.playground.visitor import STAGE, Visitor
 from tests.support.soak import soak_except
 
@@ -57,10 +57,6 @@ STEP_AND_CLICK = """async (element) => {
   for (let i = 0; i < 3; i++) document.body.dispatchEvent(new KeyboardEvent('keydown', press));
   await null;
   element.click();
-}"""
-IS_ON_TOP = """(element) => {
-  const { x, y, width, height } = element.getBoundingClientRect();
-  return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
 }"""
 
 # Opens a run, but holds its request back until a dropped file has been refused.
@@ -134,6 +130,9 @@ def test_a_lesson_plays_to_its_end(live: LivePage, name: str) -> None:
         assert (live.time_us, live.button("Play").count()) == (time_us, 1)
     expect(live.hash).to_have_text(expected["hash"])
     live.page.keyboard.press("Enter")
+    expect(live.caption).to_contain_text(LESSONS[name].task.result)
+    live.settle()
+    live.page.keyboard.press("PageDown")
     titles = [lesson.title for lesson in LESSONS.values()] + ["Your own run"]
     heading = live.page.get_by_role("region", name="Lesson").get_by_role("heading")
     expect(heading).to_contain_text(titles[list(LESSONS).index(name) + 1])
@@ -167,7 +166,7 @@ def open_at_last_caption(live: LivePage, name: str) -> None:
 def test_the_task_of_a_lesson_stays_while_it_is_done(live: LivePage) -> None:
     open_at_last_caption(live, "write")
     live.choose(live.node(2), "Kill the process")
-    expect(live.caption).to_contain_text("has ended. Try: kill two followers, write")
+    expect(live.caption).to_contain_text(LESSONS["write"].task.actions)
 
 
 def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) -> None:
@@ -179,7 +178,7 @@ def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) 
 
 
 def test_a_double_click_does_not_hit_the_next_view(live: LivePage) -> None:
-    open_at_last_caption(live, "snapshot")
+    live.open(in_cpython("lesson=snapshot")["task"]["link"])
     live.button("Your own run").click()
     expect(live.page.get_by_role("link", name="First lesson")).to_be_visible()
     live.page.mouse.down(click_count=2)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     elect_pi1,
     state,
@@ -59,8 +59,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, (2, *VOTERS), 3)
     yield (
         "All running nodes follow pi2. Remember: a node has one vote in each term, and a leader "
-        "needs a majority, so a term has at most one leader (paper 5.2). Try: start pi1, press "
-        "Play, and watch its term."
+        "needs a majority, so a term has at most one leader (Raft paper §5.2)."
     )
 
 
@@ -70,8 +69,15 @@ LESSON = Lesson(
     summary="The leader loses its power, and the others elect a new one.",
     setup=Setup(seed=23),  # with this seed, pi2 has the shortest timer after two heartbeats
     script=script,
+    task=Task(
+        actions="Click pi1, and start it. Press Play, and watch its term.",
+        result=(
+            "pi1 starts as a follower in term 2. It hears pi2, moves to term 3, and gets entry 3. "
+            "pi2 stays the leader."
+        ),
+    ),
     difference=(
-        "Figure 2 has no pre-vote: a node becomes a candidate at once. raftpi asks first (thesis "
-        "9.6), and its voters refuse while they hear a leader."
+        "Figure 2 has no pre-vote: a node becomes a candidate at once. raftpi asks first (Raft "
+        "thesis §9.6), and its voters refuse while they hear a leader."
     ),
 )

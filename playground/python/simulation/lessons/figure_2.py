@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     elect_pi1,
     state,
@@ -22,26 +22,36 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("figure-2 on")
     elect_pi1(run)
     yield (
-        "A single board can fail, so five boards, the nodes, keep the same data. They must agree "
-        "on every change and on its order, or one would say that the heating is on, and another "
-        "that it is off. So they elect a leader, which decides the order."
+        "A computer can fail, so five computers, the nodes pi1 to pi5, keep the same data. They "
+        "must agree on every change and on its order, or one would say that the heating is on, and "
+        "another that it is off. So they elect a leader, which decides the order. The others are "
+        "its followers. The rules for this are called Raft, and were published in the Raft paper."
     )
     run.run_to(run.now_us + 500)
     yield (
-        "Raft divides time into terms, and each term has at most one leader. pi1 leads term 2. "
-        "The ring around a follower is its election timer. Each heartbeat of pi1 restarts it."
+        "Raft divides time into numbered terms, and each term has at most one leader. The nodes "
+        "gave pi1 their vote, so pi1 leads term 2. It often sends a sign of life, the heartbeat. "
+        "The ring around a follower is its election timer: how long it still waits for the next "
+        "heartbeat."
     )
-    run.run_to(run.now_us + 500)
+    run.run_to(run.now_us + 250)
+    yield (
+        "Each node lists the changes in its log, a row of the grid. Each entry has a number, its "
+        "index. Entry 1 (config) names the nodes. Entry 2 (no-op) is empty, and began the term. An "
+        "entry is committed, and so final, when more than half of the nodes, a majority, have it "
+        "on disk."
+    )
+    run.run_to(run.now_us + 250)
     run.act("timeout 3")
     yield (
-        "We let the timer of pi3 expire, as if no heartbeat had come. pi3 becomes a candidate: it "
-        "begins term 3, and votes for itself."
+        "We let the timer of pi3 expire, as if no heartbeat had come. pi3 becomes a candidate, a "
+        "node that wants to lead: it begins term 3, and votes for itself."
     )
     wait(run, run.in_flight)
     wait_half_way(run)
     yield (
-        "pi3 sends a RequestVote to all others, with its term and the end of its log. It needs a "
-        "majority: 3 of 5 votes."
+        "pi3 asks all others for their vote. This message, the RequestVote, has its term and the "
+        "end of its log. It needs a majority: 3 of 5 votes."
     )
     wait(run, lambda: all(state(run, node).current_term == 3 for node in VOTERS))
     yield (
@@ -53,13 +63,12 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_half_way(run)
     yield (
         "pi3 has a majority, so it is the leader of term 3. It sends heartbeats at once, so that "
-        "no other timer expires. It also appends an empty entry, the no-op (paper 8)."
+        "no other timer expires. It also appends the no-op that begins its term (Raft paper §8)."
     )
     wait_for_commit(run, (3, *VOTERS), 3)
     yield (
         "All follow pi3. Remember: a newer term ends the older one, and a majority of the votes "
-        "makes a leader (paper 5.2). Try: choose the next leader. Click a follower, let its timer "
-        "expire, and press Play."
+        "makes a leader (Raft paper §5.2)."
     )
 
 
@@ -69,8 +78,13 @@ LESSON = Lesson(
     summary="The timer of a follower expires, and it becomes the leader, by the rules of Figure 2.",
     setup=Setup(),
     script=script,
+    task=Task(
+        actions="Choose the next leader: click a follower, let its timer expire, and press Play.",
+        result="The node that you chose becomes the leader of term 4, and all others follow it.",
+    ),
+    introduced=("nodes", "terms"),
     difference=(
         "This lesson has the elections of Figure 2. On boards pi1 would stay the leader: a node "
-        "that hears a leader gives no vote (paper 6)."
+        "that hears a leader gives no vote (Raft paper §6)."
     ),
 )

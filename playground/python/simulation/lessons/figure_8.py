@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     elect,
     elect_pi1,
@@ -46,8 +46,8 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("start 1")
     yield (
         "The messages of pi5 are lost, and it loses its power. Its entry 3 from term 3 is only on "
-        "its own disk. pi1 starts again with x=1, but without its commit index, which is only "
-        "kept in memory."
+        "its own disk. pi1 starts again with x=1, but without its commit index, the last entry "
+        "that it knew to be committed."
     )
     elect(run, 1)
     _drop_halfway(run, 1, [4])
@@ -83,8 +83,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, NODES, 4)
     yield (
         "Remember: an entry from an earlier term is committed only with one from the leader's own "
-        "term (paper 5.4.2). Try (e): press ◀ above until (c), cut the power of pi1, start pi5, "
-        "and press Play. The no-op reaches pi3, so pi5 cannot win, and x=1 stays."
+        "term (Raft paper §5.4.2)."
     )
 
 
@@ -104,6 +103,17 @@ LESSON = Lesson(
     # work too, but with this one no other timer expires during the elections.
     setup=Setup(seed=125, limits=Limits(append_bytes=1)),
     script=script,
+    task=Task(
+        step=6,
+        actions=(
+            "This is (c) again, and you make (e) of the figure. Cut the power of pi1, start pi5, "
+            "and press Play."
+        ),
+        result=(
+            "The no-op of term 4 reaches pi3, so pi5 cannot win. pi2 or pi3 becomes the leader, "
+            "and x=1 is committed on all running nodes."
+        ),
+    ),
     difference=(
         "The figure has no no-ops and no pre-votes. raftpi has both, and it would send x=1 "
         "together with the no-op; here a message has one entry."

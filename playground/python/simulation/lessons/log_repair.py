@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     commit_write,
     elect,
@@ -26,8 +26,9 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("start 5")
     wait(run, lambda: _is_under_way(run, "AppendEntries", 3, 5))
     yield (
-        "pi5 runs again. pi3 guesses that the next index is 6: the index after its own log when "
-        "it was elected. So its AppendEntries asks pi5 to check the entry before: index 5, term 3."
+        "pi5 runs again. pi3 guesses that the next index, the first entry to send, is 6: the index "
+        "after its own log when it was elected. So its AppendEntries asks pi5 to check the entry "
+        "before: index 5, term 3."
     )
     wait(run, lambda: progress(run, 3, 5).next_index == 3)
     yield (
@@ -58,8 +59,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: progress(run, 3, 1).match_index == 6)
     yield (
         "All logs are equal. Remember: the leader goes back to the last entry that both logs "
-        "share, and replaces the rest; it never deletes its own entries (paper 5.3). Try: pull "
-        "the cable of pi3, write to it, and press Play. When another node leads, plug it in."
+        "share, and replaces the rest; it never deletes its own entries (Raft paper §5.3)."
     )
 
 
@@ -96,8 +96,18 @@ LESSON = Lesson(
     summary="One follower lacks entries, and one has wrong ones. The leader repairs both logs.",
     setup=Setup(),
     script=script,
+    task=Task(
+        actions=(
+            "Pull the cable of pi3, write to it, and press Play. When another node leads, plug the "
+            "cable in."
+        ),
+        result=(
+            "Only pi3 has your write, as entry 7. The no-op of the new leader replaces it, and all "
+            "logs are equal again."
+        ),
+    ),
     difference=(
         "In Figure 2, the leader goes back one index after each refusal. raftpi skips a whole "
-        "term, or all that the follower lacks (end of paper 5.3)."
+        "term, or all that the follower lacks (Raft paper §5.3, at the end)."
     ),
 )

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from itertools import product
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     elect_pi1,
     progress,
@@ -52,8 +52,8 @@ def script(run: LiveRun) -> Iterator[str]:
     )
     wait_for_role(run, 1, Role.FOLLOWER)
     yield (
-        "pi1 has not heard a majority for 300 ms, so it steps down (thesis 6.2). It tells its "
-        "client that x=1 may be committed or not: pi1 cannot know what the others have."
+        "pi1 has not heard a majority for 300 ms, so it steps down (Raft thesis §6.2). It tells "
+        "its client that x=1 may be committed or not: pi1 cannot know what the others have."
     )
     run.run_to(run.now_us + 10_000)
     for one, other in product(MINORITY, MAJORITY):
@@ -65,9 +65,8 @@ def script(run: LiveRun) -> Iterator[str]:
     )
     wait(run, lambda: all(state(run, node).durability.durable_index == 4 for node in MINORITY))
     yield (
-        "All logs are equal, and x=1 is gone; it was never confirmed. Remember: only a leader "
-        "with a majority can commit (paper 5.3). Try: press ◀ above until step 2, "
-        "repair the link between pi1 and pi4, and press Play."
+        "All logs are equal, and x=1 is gone; it was never confirmed. Remember: only a leader with "
+        "a majority can commit (Raft paper §5.3)."
     )
 
 
@@ -77,6 +76,17 @@ LESSON = Lesson(
     summary="The network is split. Two nodes believe that they lead, but only one can commit.",
     setup=Setup(seed=4),  # with this seed, the preparation is short
     script=script,
+    task=Task(
+        step=2,
+        actions=(
+            "x=1 is on only two disks. Click the link between pi1 and pi4, repair it, and press "
+            "Play."
+        ),
+        result=(
+            "pi4 gets x=1, so 3 of 5 nodes have it, and pi1 commits it as entry 3. pi1 stays the "
+            "leader of term 2."
+        ),
+    ),
     difference=(
         "In the paper, pi1 would lead until it sees a newer term. In raftpi it steps down without "
         "a majority, and the election begins with a pre-vote."

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     elect_pi1,
     state,
@@ -58,8 +58,7 @@ def script(run: LiveRun) -> Iterator[str]:
     yield (
         f"After a needless election, pi{leader} leads term {state(run, leader).current_term}. "
         "Remember: with pre-vote, a node starts an election only if a majority would vote for it "
-        "(thesis 9.6). Try: switch pre-vote on, let the timer of a follower expire, and press "
-        "Play."
+        "(Raft thesis §9.6)."
     )
 
 
@@ -69,8 +68,15 @@ LESSON = Lesson(
     summary="A follower is unplugged and returns. Without pre-vote, the leader must step down.",
     setup=Setup(node_count=3, seed=4),  # with this seed, the timeouts are short
     script=script,
+    task=Task(
+        actions=(
+            "Switch “Pre-vote” on, below the logs. Let the timer of a follower expire, and press "
+            "Play."
+        ),
+        result="Both other nodes refuse the pre-vote. The leader and the term stay the same.",
+    ),
     difference=(
         "The paper has no pre-vote. Even without it, raftpi differs from Figure 2: a node that "
-        "hears a leader ignores candidates (paper 6)."
+        "hears a leader ignores candidates (Raft paper §6)."
     ),
 )

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import (
     commit_write,
     elect_pi1,
@@ -26,7 +26,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, (1, 2), 5)
     yield (
         "pi3 is off, and has missed three writes of x. A log cannot grow for ever. In this lesson, "
-        "a node makes a snapshot after every 6 committed entries."
+        "a node saves its data as a snapshot after every 6 committed entries."
     )
     run.run_to(run.now_us + 5000)
     commit_write(run, 1, "y", 1)
@@ -61,8 +61,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: progress(run, 1, 3).match_index == 7)
     yield (
         "pi3 has got entry 7 with a normal AppendEntries. Remember: a snapshot replaces committed "
-        "entries, and is sent only if a follower needs one of them (paper 7). Try: press ◀ "
-        "above until step 1, start pi3, and press Play. It now needs no snapshot."
+        "entries, and is sent only if a follower needs one of them (Raft paper §7)."
     )
 
 
@@ -73,6 +72,11 @@ LESSON = Lesson(
     # On boards, a node keeps the last entries of a snapshot for followers that lag a little.
     setup=Setup(node_count=3, limits=Limits(trailing_count=0), snapshot_entry_count=6),
     script=script,
+    task=Task(
+        step=1,
+        actions="No node has a snapshot yet. Start pi3, and press Play.",
+        result="pi3 gets the entries 3 to 5 from the log of pi1. No snapshot is sent.",
+    ),
     difference=(
         "In the paper, a node deletes all entries that its snapshot covers, as here. On boards, "
         "raftpi keeps the last ones for followers that lag a little."

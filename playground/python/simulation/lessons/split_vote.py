@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.lessons.script import state, wait, wait_for_commit, wait_half_way
 from playground.python.simulation.run import DELAY_MAX_US, DELAY_MIN_US, LiveRun, Setup
 
@@ -52,8 +52,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, [first], 2)
     yield (
         f"pi{first} is the leader of term 3. Remember: a split vote only costs time, and random "
-        "timeouts make a second one unlikely (paper 5.2). Try: press ◀ above until step 4, "
-        "let the timer of another node expire, and press Play."
+        "timeouts make a second one unlikely (Raft paper §5.2)."
     )
 
 
@@ -63,6 +62,14 @@ LESSON = Lesson(
     summary="Two candidates get two votes each. Random timeouts decide the next term.",
     setup=Setup(seed=1),  # with some seeds, term 3 has two candidates as well
     script=script,
+    task=Task(
+        step=4,
+        actions=(
+            "Each candidate has 2 votes. In the lesson, the timer of pi3 expired next. Let the "
+            "timer of another running node expire, and press Play."
+        ),
+        result="The node that you chose becomes the leader of term 3.",
+    ),
     difference=(
         "In Figure 2, a candidate without a majority waits for its timer. raftpi gives up when a "
         "majority has refused, and boards always use pre-vote."

@@ -10,7 +10,7 @@ from playground.python.simulation.run import LiveRun
 @cache
 def played(name):
     """Return the run of a lesson and its captions. All tests share it, so none may change it."""
-    return play(LESSONS[name])
+    return play(LESSONS[name])[:2]
 
 
 def moments(name):

@@ -1,4 +1,4 @@
-"""Each caption of a lesson is true at its time. test_tasks.py does what it suggests to try."""
+"""Each caption of a lesson is true at its time. test_tasks.py does the tasks."""
 
 import re
 from itertools import pairwise
@@ -24,6 +24,31 @@ RELEASED_DIGESTS = {
     "figure-8": "e834f7b7039d3b87",
     "pre-vote": "6a0315e189c3a869",
     "snapshot": "b6224b77cc388c49",
+}
+
+EXPLANATIONS = {
+    "node": "five computers, the nodes",
+    "leader": "a leader, which decides the order",
+    "follower": "The others are its followers",
+    "Raft": "The rules for this are called Raft",
+    "term": "divides time into numbered terms",
+    "heartbeat": "a sign of life, the heartbeat",
+    "timer": "election timer: how long it still waits",
+    "log": "lists the changes in its log",
+    "entry": "Each entry has a number",
+    "index": "a number, its index",
+    "no-op": "(no-op) is empty",
+    "commit": "committed, and so final, when",
+    "majority": "more than half of the nodes, a majority",
+    "candidate": "a candidate, a node that wants to lead",
+    "RequestVote": "for their vote. This message, the RequestVote",
+    "pre-vote": "whether they would vote for it. This is the pre-vote",
+    "client": "A client, a program that uses the data",
+    "AppendEntries": "sends the entry to the followers in an AppendEntries",
+    "match index": "the last entry that it knows to be there",
+    "next index": "the next index, the first entry to send",
+    "commit index": "the last entry that it knew to be committed",
+    "snapshot": "saves its data as a snapshot",
 }
 
 
@@ -52,7 +77,10 @@ def test_a_lesson_is_short_and_its_actions_alone_give_the_same_run(name):
     assert 4 <= len(captions) <= 10
     assert times_us == sorted(set(times_us))
     assert times_us[-1] == run.now_us < times_us[0] + MAX_LENGTH_US
-    assert re.search(r"paper|thesis", captions[-1][1])
+    assert re.search(r"Raft (paper|thesis) §\d", captions[-1][1])
+    # The page links only these names.
+    texts = " ".join([*(text for _, text in captions), LESSONS[name].difference])
+    assert not re.search(r"(paper|thesis) \d", texts)
     assert re.search(r"paper|[Ff]igure", LESSONS[name].difference)
     assert not run.is_over
     again = repeat(run, run.now_us)
@@ -64,6 +92,12 @@ def test_a_lesson_gives_the_same_run_as_in_the_release(name):
     assert played(name)[0].digest == RELEASED_DIGESTS[name]
 
 
+@pytest.mark.parametrize(("word", "explanation"), EXPLANATIONS.items())
+def test_the_first_caption_with_a_word_explains_it(word, explanation):
+    texts = [text for name in LESSONS for _, text in played(name)[1]]
+    assert explanation in next(text for text in texts if re.search(rf"\b{word}", text))
+
+
 def test_a_script_fails_if_its_condition_does_not_come():
     with pytest.raises(RuntimeError, match="has not happened"):
         wait(LiveRun(Setup(node_count=1)), lambda: False)
@@ -71,18 +105,23 @@ def test_a_script_fails_if_its_condition_does_not_come():
 
 def test_figure_2():
     assert next(iter(LESSONS)) == "figure-2"
-    why, start, expired, asked, voted, elected, end = moments("figure-2")
+    why, start, logs, expired, asked, voted, elected, end = moments("figure-2")
 
-    assert why.says("five boards", "must agree", "elect a leader")
+    assert why.says("five computers", "must agree", "elect a leader")
     assert why.each("leader") == dict.fromkeys(ALL, 1)
 
-    assert start.says("pi1 leads term 2")
+    assert start.says("gave pi1 their vote", "pi1 leads term 2")
+    assert start.each("voted_for") == dict.fromkeys(ALL, 1)
     assert start.leaders() == start.after("figure-2 off", "timeout 3").leaders() == {1: 2}
+
+    assert logs.says("Entry 1 (config)", "Entry 2 (no-op)", "is committed")
+    assert all(logs.log(node) == FIRST_ENTRIES for node in ALL)
+    assert logs.each("commit_index") == dict.fromkeys(ALL, 2)
 
     assert expired.says("pi3 becomes a candidate", "begins term 3, and votes for itself")
     assert [expired.nodes[3][name] for name in ("role", "term", "voted_for")] == ["candidate", 3, 3]
 
-    assert asked.says("pi3 sends a RequestVote to all others")
+    assert asked.says("pi3 asks all others for their vote", "the RequestVote")
     assert links(asked.sent("RequestVote")) == [(3, 1), (3, 2), (3, 4), (3, 5)]
     assert asked.leaders() == {1: 2}
 
@@ -95,7 +134,7 @@ def test_figure_2():
     assert (elected.leaders(), len(elected.sent("Heartbeat"))) == ({3: 3}, 4)
     assert elected.log(3) == [*FIRST_ENTRIES, (3, "no-op")]
 
-    assert end.says("All follow pi3", "Try: choose the next leader")
+    assert end.says("All follow pi3")
     assert end.each("leader") == dict.fromkeys(ALL, 3)
 
 
@@ -145,7 +184,7 @@ def test_election():
     assert len(elected.sent("Heartbeat")) == 4
     assert elected.log(2) == [*FIRST_ENTRIES, (3, "no-op")]
 
-    assert end.says("All running nodes follow pi2", "Try: start pi1")
+    assert end.says("All running nodes follow pi2")
     assert end.each("leader") == {2: 2, 3: 2, 4: 2, 5: 2}
     assert end.nodes[1]["term"] == 2
 
@@ -186,7 +225,7 @@ def test_write():
     assert committed.each("commit_index") == {1: 3, 2: 2, 3: 2, 4: 2, 5: 2}
     assert committed.answers() == ["hears from pi1: the write of x=1 is committed at index 3"]
 
-    assert end.says("A heartbeat has told", "Try: kill two followers")
+    assert end.says("A heartbeat has told")
     assert end.each("commit_index") == dict.fromkeys(ALL, 3)
     assert not end.received("AppendEntries")
 
@@ -222,7 +261,7 @@ def test_split_vote():
     assert (retry.nodes[first]["role"], retry.nodes[first]["term"]) == ("candidate", 3)
     assert end.each("voted_for") == dict.fromkeys(ALL[:4], first)
 
-    assert end.says(f"pi{first} is the leader of term 3", "let the timer of another node expire")
+    assert end.says(f"pi{first} is the leader of term 3")
     assert end.leaders() == {first: 3}
 
 
@@ -264,7 +303,7 @@ def test_minority():
     assert repaired.each("term") == repaired.each("leader") == dict.fromkeys(ALL, 3)
     assert repaired.log(1) == repaired.log(2) == old_log
 
-    assert end.says("All logs are equal", "x=1 is gone", "the link between pi1 and pi4")
+    assert end.says("All logs are equal", "x=1 is gone")
     assert all(end.log(node) == new_log for node in ALL)
     assert end.each("durable_index") == dict.fromkeys(ALL, 4)
     assert repaired.answers() == end.answers() == []
@@ -305,5 +344,5 @@ def test_pre_vote():
     assert (deposed.cut, deposed.leaders(), deposed.nodes[1]["term"]) == (set(), {}, 4)
 
     ((leader, term),) = end.leaders().items()
-    assert end.says(f"pi{leader} leads term {term}", "let the timer of a follower expire")
+    assert end.says(f"pi{leader} leads term {term}")
     assert set(end.each("leader").values()) == {leader}

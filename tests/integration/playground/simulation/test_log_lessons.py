@@ -57,7 +57,9 @@ def test_log_repair():
     assert [start.log(node) for node in ALL] == [wrong, right, right, right, FIRST_ENTRIES]
     assert max(checked(one)[0] for one in start.received("AppendEntries") if one["from"] == 1) == 2
 
-    assert guess.says("pi5 runs again", "the next index is 6", "index 5, term 3")
+    assert guess.says(
+        "pi5 runs again", "the next index, the first entry to send, is 6", "index 5, term 3"
+    )
     assert guess.says("the index after its own log when it was elected")
     assert start.log(3).index((4, "no-op")) + 1 == 6  # the first entry that it appended as leader
     assert 5 in guess.each("role")
@@ -92,7 +94,7 @@ def test_log_repair():
     answers = [text for text in start.answers() if " x=" in text]
     assert [text.endswith("may be committed or not") for text in answers] == [True] * 3
 
-    assert end.says("All logs are equal", "never deletes its own", "Try: pull the cable")
+    assert end.says("All logs are equal", "never deletes its own")
     assert all(end.log(node) == right for node in ALL)
     assert end.each("durable_index") == dict.fromkeys(ALL, 6)
 
@@ -159,7 +161,7 @@ def test_figure_8():
     answers = [text for moment in moments("figure-8") for text in moment.answers()]
     assert answers == ["gets no answer from pi1: the write of x=1 may be committed or not"]
 
-    assert end.says("only with one from the leader's own term", "above until (c), cut the power")
+    assert end.says("only with one from the leader's own term")
     assert max(d.each("commit_index").values()) == 2
     assert end.each("commit_index") == dict.fromkeys(ALL, 4)
     assert all(end.log(node) == [*FIRST_ENTRIES, other, (5, "no-op")] for node in ALL)

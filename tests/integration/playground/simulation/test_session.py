@@ -7,7 +7,7 @@ from urllib.parse import quote
 import pytest
 
 from playground.python.simulation.lessons import LESSONS
-from playground.python.simulation.lessons.lesson import Lesson
+from playground.python.simulation.lessons.lesson import Lesson, Task
 from playground.python.simulation.link import MAX_LINK_LENGTH, Link, read_link, write_link
 from playground.python.simulation.run import MAX_ACTION_COUNT, Setup
 from playground.python.simulation.session import Session
@@ -165,7 +165,9 @@ def test_a_link_continues_a_lesson_from_where_it_was_left(monkeypatch, at_us, ca
         run.act("kill 2")
         yield "two"
 
-    monkeypatch.setitem(LESSONS, "two", Lesson("two", "Two", "Two kills.", Setup(3, 9), script))
+    task = Task(actions="Start pi1.", result="It runs.")
+    lesson = Lesson("two", "Two", "Two kills.", Setup(3, 9), script, task)
+    monkeypatch.setitem(LESSONS, "two", lesson)
     page = Page("lesson=two")
     assert (page.opened["at_us"], page.opened["end_us"]) == (1000, 2000)
     assert Page(page.ask(link=0)["link"]).steps == page.steps
