@@ -37,7 +37,7 @@ customElements.define('raft-busy', class extends PageElement {
   view() {
     if (!this.isBusy) return '';
     return html`<p class="row" role="alert">
-      <span>This computer is too busy to run the nodes in real time: their heartbeats come late, so they keep no leader.
+      <span>This computer is too busy to run the nodes in real time: they keep no leader, or this page is late with their news.
         <a href="../replay.html#lesson=figure-2">The lessons</a> work at any speed.</span>
       ${settings.timing === 'wired' ? html`<button @click=${() => change({ timing: 'wifi' })}>Use the slower timing of Wi-Fi</button>` : ''}</p>`;
   }
