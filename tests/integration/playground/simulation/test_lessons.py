@@ -16,6 +16,7 @@ FIRST_ENTRIES = [(1, "config"), (2, "no-op")]
 MAX_LENGTH_US = 1_800_000
 # The hashes of the traces in release 0.2.0. Links that people have shared contain such hashes.
 RELEASED_DIGESTS = {
+    "figure-2": "ac474b3e71fed8a8",  # in release 0.9.0
     "election": "662bfe937c50ab61",
     "write": "6af2e1fc073c19c8",
     "split-vote": "e9af5acca9db4a75",
