@@ -123,7 +123,8 @@ def test_a_lesson_plays_to_its_end(live: LivePage, name: str) -> None:
     live.button("Lessons").click()
     live.page.get_by_role("navigation").locator(f'[href="#lesson={name}"]').click()
     expect(live.caption).to_have_text(expected["captions"][0][1])
-    live.page.get_by_role("combobox", name="Speed").select_option(FASTEST)
+    # The first screen of the first lesson hides the controls.
+    live.page.locator("[aria-label=Speed]").select_option(FASTEST, force=True)
     for time_us, text in expected["captions"][1:]:
         live.button("Next").press("Enter")
         expect(live.caption).to_have_text(text)
