@@ -1,7 +1,8 @@
 ---
 # The boards and their settings. `make boards` writes a short inventory.yml for you. Or copy this file
 # to inventory.yml, and change the addresses and the user name. Then run `make boards` in the parent
-# directory. docs/OPERATIONS.md has the other commands, and HARDWARE_SETUP.md those for plain Ansible.
+# directory. docs/OPERATIONS.md has the other commands, and docs/OTHER_INSTALLATIONS.md those for
+# plain Ansible.
 raftpi:
   hosts:
     # A Pi 4 with a network cable. This name is also the name of the board in the cluster.

@@ -25,7 +25,7 @@ DAMAGE_NAME = "card, damage"
 MOUNTINFO = "proc/self/mountinfo"
 OVERLAY_REMEDY = (
     "turn off the overlay (raspi-config, Performance), or give the data a partition of its own: "
-    'see "A read-only root" in HARDWARE_SETUP.md'
+    "see docs/OTHER_INSTALLATIONS.md#use-a-read-only-root"
 )
 
 

@@ -10,7 +10,7 @@ SETTINGS = re.compile(r"/etc/systemd/\w+\.conf\.d/[\w-]+\.conf")
 
 def test_files_written_by_hand_are_not_those_of_the_playbook() -> None:
     by_hand = set(
-        SETTINGS.findall((ROOT / "docs/WITHOUT_ANSIBLE.md").read_text() + WATCHDOG_REMEDY)
+        SETTINGS.findall((ROOT / "docs/OTHER_INSTALLATIONS.md").read_text() + WATCHDOG_REMEDY)
     )
     managed = set(SETTINGS.findall((ROOT / "ansible/roles/raftpi/vars/main.yml").read_text()))
     assert (len(by_hand), len(managed), by_hand & managed) == (2, 2, set())

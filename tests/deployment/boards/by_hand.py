@@ -11,7 +11,7 @@ from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.bench.board import Board
 from tests.project.docs.blocks import blocks
 
-GUIDE = "docs/WITHOUT_ANSIBLE.md"
+GUIDE = "docs/OTHER_INSTALLATIONS.md"
 # Not a board of the cluster.
 NUMBER = 9
 HOME = "/home/anna"

@@ -1,4 +1,4 @@
-"""The files for cloud-init in HARDWARE_SETUP.md, checked by cloud-init and netplan of Debian 13."""
+"""The manual's files for cloud-init, checked by cloud-init and netplan of Debian 13."""
 
 import subprocess
 from pathlib import Path
@@ -12,9 +12,9 @@ from tests.project.docs.blocks import blocks
 
 NEEDS_ROOT = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
 
-(USER_DATA,) = blocks("HARDWARE_SETUP.md", "yaml", "#cloud-config")
-(CABLE,) = blocks("HARDWARE_SETUP.md", "yaml", "ethernets:")
-(WIFI_LINES,) = blocks("HARDWARE_SETUP.md", "yaml", "wifis:")
+(USER_DATA,) = blocks("docs/OTHER_INSTALLATIONS.md", "yaml", "#cloud-config")
+(CABLE,) = blocks("docs/OTHER_INSTALLATIONS.md", "yaml", "ethernets:")
+(WIFI_LINES,) = blocks("docs/OTHER_INSTALLATIONS.md", "yaml", "wifis:")
 LINES = CABLE.splitlines(keepends=True)
 FIRST = LINES.index("  ethernets:\n")
 WIFI = "".join([*LINES[:FIRST], WIFI_LINES, *LINES[FIRST + 3 :]])

@@ -63,7 +63,7 @@ INTRODUCTION = f"""\
 # Configuration
 
 Each board has a configuration file, `/etc/raftpi/raftpi.toml`. The Ansible playbook writes it \
-from the inventory; [without Ansible](WITHOUT_ANSIBLE.md#install) you write it \
+from the inventory; [without Ansible](OTHER_INSTALLATIONS.md#install-by-hand) you write it \
 yourself. This page shows how to check and change the file, and then lists every setting.
 
 ## Example
@@ -162,7 +162,8 @@ SECTION_NOTES = {
     "[web]": "The gateway serves the dashboard and the [HTTP API](HTTP.md).",
     "[lamp]": "These are the pins and patterns of the [status LED](STATUS.md#status-led). A "
     f"pattern is {PATTERNS}.",
-    "[strip]": "The [LED strip](../HARDWARE_SETUP.md#led-strip) uses the patterns of `[lamp]`.",
+    "[strip]": "The [LED strip](OTHER_INSTALLATIONS.md#add-an-led-strip) uses the patterns of "
+    "`[lamp]`.",
     "[log]": "These settings control the messages in the [journal](STATUS.md#journal).",
     "[[member]]": "Write one table for each board, and use the same tables on every board. To add "
     "or remove a board later, see [MEMBERS.md](MEMBERS.md).\n\nThe host in an address"

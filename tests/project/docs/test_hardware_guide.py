@@ -15,7 +15,7 @@ GUIDE = (ROOT / "HARDWARE_SETUP.md").read_text(encoding="utf-8")
 
 
 def test_the_configuration_for_an_installation_by_hand_is_valid() -> None:
-    (example,) = blocks("docs/WITHOUT_ANSIBLE.md", "toml", "[node]")
+    (example,) = blocks("docs/OTHER_INSTALLATIONS.md", "toml", "[node]")
     assert check_text(example, "raftpi.toml").me.name == "pi1"
 
 

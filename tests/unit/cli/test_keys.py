@@ -471,7 +471,7 @@ def test_the_steps_for_a_new_card_bring_no_removed_key_back(run, target, config,
             'client = "tcp://10.66.0.14:7201"\nstatus = "tcp://10.66.0.14:7301"\n'
         )
     (etc / "raftpi.toml").write_text(members)
-    steps = blocks("docs/WITHOUT_ANSIBLE.md", "sh", "new-keys")
+    steps = blocks("docs/OTHER_INSTALLATIONS.md", "sh", "new-keys")
     copy, make = [step.replace("/etc/raftpi", str(etc)) for step in steps]
     monkeypatch.chdir(target.parent)
 

@@ -15,6 +15,7 @@
       Nothing was installed. {{ raftpi_data_directory }} on {{ inventory_hostname }}
       {{ 'is in memory' if raftpi_data_medium.stdout_lines | last == 'memory' else 'may be in memory (its file system cannot be seen)' }},
       where confirmed writes are lost at a restart. Turn off the overlay file system (raspi-config, Performance), and see
-      "A read-only root" in HARDWARE_SETUP.md. To install anyway, add -e raftpi_allow_data_in_memory=true
+      docs/OTHER_INSTALLATIONS.md#use-a-read-only-root. To install anyway, add
+      -e raftpi_allow_data_in_memory=true
     quiet: true
   any_errors_fatal: true
