@@ -65,7 +65,8 @@ def find_target(arguments: "Namespace", node_id: int | None) -> ConfiguredTarget
 
 def find_place(arguments: "Namespace") -> tuple[str, str]:
     """Return the directory of a practice cluster, or else a raftpi.toml. Raises UsageError."""
-    directory, config = find_node_files(arguments)
+    # The user has to stop a practice cluster for these commands, so it counts when stopped too.
+    directory, config = find_node_files(arguments, counts_stopped=True)
     if not directory and not config:
         raise UsageError(
             "this command works on the data directory of a node: run it on the board, or name a "

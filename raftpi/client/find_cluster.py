@@ -109,11 +109,12 @@ def _find_nodes(key: str) -> ClusterEndpoints:
     )
 
 
-def find_files(*, has_key: bool) -> tuple[str, str]:
+def find_files(*, has_key: bool, counts_stopped: bool = False) -> tuple[str, str]:
     """Return the directory of a practice cluster and the path of a raftpi.toml; at most one is set.
 
     Both are "" if there is no such file, or if only the client key (`has_key`) names the cluster.
-    Raises UsageError if there are two clusters.
+    Raises UsageError if there are two clusters. On a board, a practice cluster that does not run is
+    ignored, unless `counts_stopped`.
     """
     directory, config = os.environ.get("RAFTPI_DIR", ""), os.environ.get("RAFTPI_CONFIG", "")
     if directory and config:
@@ -123,7 +124,7 @@ def find_files(*, has_key: bool) -> tuple[str, str]:
     has_practice = os.access(f"{DEFAULT_DIRECTORY}/{CLUSTER_FILE_NAME}", os.F_OK)
     if has_config(BOARD_CONFIG):
         # Cron starts in the login folder, where a stopped practice cluster may be left for years.
-        if has_practice and _is_running(DEFAULT_DIRECTORY):
+        if has_practice and (counts_stopped or _is_running(DEFAULT_DIRECTORY)):
             raise _two_clusters("RAFTPI_CONFIG", "--config", BOARD_CONFIG)
         return "", BOARD_CONFIG
     if has_practice and (default_key := _default_key()) and not _is_under_pytest():

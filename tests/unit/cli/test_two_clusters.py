@@ -166,7 +166,17 @@ def test_a_board_ignores_a_practice_cluster_that_does_not_run(board, practice, l
     elif left == "a damaged record":
         Path("raftpi-cluster/cluster.json").write_text("")
     assert find(NO_OPTIONS).endpoints == (BOARDS_ENDPOINT,)
-    assert find_target(NO_OPTIONS, None).name == "attic"
+
+
+@pytest.mark.parametrize("words", ["rejoin 1", "recover", "recover 1 --new-cluster"])
+def test_a_stopped_practice_cluster_counts_before_the_boards_data_is_replaced(
+    practice, words, capsys
+):
+    Path(find_cluster.BOARD_CONFIG).write_text(BOARD_CONFIG)
+    assert main(words.split()) == 2
+    assert "there are two clusters" in capsys.readouterr().err
+    with pytest.raises(UsageError, match="there are two clusters"):
+        find_target(NO_OPTIONS, 1)  # as `restore` does
 
 
 @pytest.mark.parametrize("option", ["--endpoints", "--config", "--dir"])
