@@ -181,10 +181,12 @@ def _print_result(
         for path in deleted:
             print_line(f"deleted {path}")
     if saved.earlier:
-        print_note(
-            f"the earlier file is now {saved.earlier}, because it is not an older backup of this "
-            "cluster"
+        reason = (
+            "it is not an older backup of this cluster"
+            if saved.count
+            else "the new one has no keys"
         )
+        print_note(f"the earlier file is now {saved.earlier}, because {reason}")
     for path in damaged:
         print_note(f"{path} is damaged, and does not count as a copy")
     if foreign:
@@ -238,7 +240,8 @@ def _save(
 
     def rename(finished: Path) -> None:
         nonlocal path, earlier
-        if names is None and not _may_replace(path, header, is_new=_identity(path) != before):
+        is_new = _identity(path) != before
+        if names is None and not _may_replace(path, header, count, is_new=is_new):
             earlier = rename_to_free(path, _names_for_earlier(path))
         path = finished.replace(path) if names is None else rename_to_free(finished, names)
 
@@ -278,9 +281,10 @@ def _identity(path: Path) -> tuple[int, int] | None:
     return found.st_ino, found.st_mtime_ns
 
 
-def _may_replace(path: Path, header: BackupHeader, *, is_new: bool) -> bool:
+def _may_replace(path: Path, header: BackupHeader, count: int, *, is_new: bool) -> bool:
     """Return whether a file is missing, empty, or an older whole backup of the same cluster.
 
+    A backup whose `count` of keys is 0 never replaces a backup with keys.
     `is_new`: another backup has written it during this one, so it may have a higher revision.
     """
     try:
@@ -292,6 +296,8 @@ def _may_replace(path: Path, header: BackupHeader, *, is_new: bool) -> bool:
         return False
     if old.header is None:
         return old.is_empty
+    if old.count and not count:
+        return False
     is_older = old.header.revision <= header.revision
     return old.header.cluster_id == header.cluster_id and (is_older or is_new)
 

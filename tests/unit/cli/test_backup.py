@@ -501,6 +501,15 @@ def test_an_empty_file_and_an_older_backup_of_this_cluster_are_replaced(client, 
     assert (list(tmp_path.iterdir()), saved(path).count) == ([path], 6)
 
 
+def test_a_backup_without_keys_keeps_the_one_with_keys(client, run, tmp_path):
+    path, earlier = tmp_path / "keys.jsonl", tmp_path / "keys.earlier-1.jsonl"
+    run("backup", str(path))
+    run("delete", "--prefix", "", "--allow-empty")
+    assert "the new one has no keys" in run("backup", str(path))[2]
+    run("backup", str(path))
+    assert {one: saved(one).count for one in tmp_path.iterdir()} == {path: 0, earlier: 4}
+
+
 def test_with_a_node_of_0_9_0_the_backup_has_version_1(client, run, tmp_path):
     client.leased, client.left_ms = {b"a"}, {b"a": 60_000}
     client.surveyed[0] = replace(client.surveyed[0], version="0.9.0")
