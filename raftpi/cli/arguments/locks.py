@@ -3,6 +3,7 @@
 from raftpi.cli.parser import (
     Commands,
     Parser,
+    SingleValue,
     add_cluster_options,
     add_timeout,
     bare_command,
@@ -74,6 +75,7 @@ def add_once(commands: Commands) -> None:
     _add_program(once, "job", 60.0)
     once.add_argument(
         "--calendar",
+        action=SingleValue,
         required=True,
         metavar="TIMES",
         help="local times as for a timer of systemd, like 03:00, 'Mon 15:00' or hourly",

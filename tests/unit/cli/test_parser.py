@@ -96,3 +96,8 @@ def names_in(source):
             yield node.name
         elif isinstance(node, ast.ClassDef):
             yield from (one.name for one in node.body if isinstance(one, ast.FunctionDef))
+
+
+def test_a_second_calendar_is_refused(run):
+    code, _, err = run("once", "--calendar", "06:30", "--calendar", "18:45", "job", "true")
+    assert (code, "--calendar can be given only once" in err) == (2, True)

@@ -344,6 +344,13 @@ def test_the_user_says_how_values_are_encoded(form, values, value):
     assert ([item.value for item in found.items()], found.notes) == ([value, b"b24="], [])
 
 
+@pytest.mark.parametrize(("field", "values"), [("revision", "base64"), ("flags", "text")])
+def test_an_encoding_that_the_file_contradicts_is_refused(field, values):
+    data = b'[{"key": "a", "value": "aGk=", "%s": 0}]' % field.encode()
+    with pytest.raises(UsageError, match="--values would have no effect"):
+        list(KeyFile(io.BytesIO(data), "FILE", options=ImportOptions(values=values)).items())
+
+
 def test_an_empty_etcd_has_no_keys() -> None:
     assert list(opened(ETCD_HEADER + b"}\n").items()) == []
 
