@@ -3,6 +3,7 @@
 Each system has its own cluster and network. Their calls mostly wait, so they run at the same time.
 etcd runs twice, with a client of the board's own member and with one of the leader, and the better
 figure counts. With `--slow-cores`, both systems run as if a Pi 4 led two Zero 2 W.
+Their speed is calibrated before each measurement, as `calibration.py` describes.
 """
 
 import argparse
@@ -10,7 +11,7 @@ import os
 import statistics
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
@@ -19,7 +20,7 @@ from pathlib import Path
 from subprocess import Popen
 from tempfile import TemporaryDirectory
 
-from bench import results, wifi
+from bench import calibration, results, wifi
 from bench.compare import SYSTEMS, named_system
 from bench.rows import PROFILES, ROUND_COUNT, WIFI_NETWORK
 from bench.systems.cluster import NODES, Cluster
@@ -34,8 +35,10 @@ LOSSY_ROWS = ("get", "put")
 LOSS, LOSSY_CALL_COUNT = 0.01, 2000
 # Between two calls, so that the nodes can finish the work of the first.
 PAUSE_S = 0.002
+# With slow cores, this figure has the time of the fixed work before each measurement.
+WORK = "work_ms"
 AT_LEADER = "etcd at the leader"
-# How many times as long as a core of this machine that of a Pi 4 is assumed to need.
+# How many times as long as the reference core a core of a Pi 4 is assumed to need.
 PI_4_FACTOR = 4
 
 # By row and system.
@@ -45,8 +48,7 @@ Found = dict[str, dict[str, results.Figures]]
 class Boards:
     """A cluster with a program on one follower's board, and a watcher on that of the other."""
 
-    def __init__(self, cluster: Cluster, link: wifi.Link, speed: float | None) -> None:
-        """`speed` is that of the slow cores, where 1 means the assumed factors, or None."""
+    def __init__(self, cluster: Cluster, link: wifi.Link) -> None:
         self._cluster, self._term, self._link = cluster, cluster.term, link
         # A watch stays with the node that answers first, so the links must already be slow.
         self._set_links(link)
@@ -55,8 +57,9 @@ class Boards:
         # This writes the key, and opens connections and sessions.
         for row in ("put", *ROWS):
             self._time_ms(row)
-        if speed is not None:
-            cluster.slow_down(PI_4_FACTOR / speed, ZERO_FACTOR / speed)
+
+    def slow_down(self, leader_factor: float, follower_factor: float) -> None:
+        self._cluster.slow_down(leader_factor, follower_factor)
 
     def median_ms(self, row: str, seconds: float) -> float:
         self._set_links(self._link)
@@ -96,6 +99,15 @@ def _read_times_s(program: Popen[str]) -> Sequence[float]:
     return [float(word) for word in line.split()]
 
 
+def calibrate(boards: Iterable[Boards], speed: float) -> float:
+    """Give all cores this part of their assumed speed. Return the time of the fixed work in ms."""
+    work_s = calibration.measure_work_s()
+    factors = [calibration.own_factor(x / speed, work_s) for x in (PI_4_FACTOR, ZERO_FACTOR)]
+    for each in boards:
+        each.slow_down(*factors)
+    return 1000 * work_s
+
+
 def measure(options: argparse.Namespace) -> Found:
     """Print each figure, and return all. Raises RuntimeError if there was an election."""
     systems = dict(options.systems)
@@ -111,7 +123,7 @@ def measure(options: argparse.Namespace) -> Found:
         for name, make in systems.items():
             directory = Path(stack.enter_context(TemporaryDirectory(prefix="raftpi-bench-")))
             cluster = make(directory, PROFILES["card"].sync_s, settings)
-            boards[name] = Boards(stack.enter_context(cluster), link, options.slow_cores)
+            boards[name] = Boards(stack.enter_context(cluster), link)
 
         def add(row: str, figure: str, method: methodcaller) -> None:
             for name, value in zip(boards, threads.map(method, boards.values()), strict=True):
@@ -119,6 +131,11 @@ def measure(options: argparse.Namespace) -> Found:
                 print(_line(row, figure, name, value), flush=True)
 
         for row in list(found) * options.rounds:
+            if options.slow_cores is not None:
+                work_ms = calibrate(boards.values(), options.slow_cores)
+                print(f"the fixed work takes {work_ms:.1f} ms", flush=True)
+                for figures in found[row].values():
+                    figures.setdefault(WORK, []).append(round(work_ms, 3))
             add(row, "value", methodcaller("median_ms", row, options.seconds))
         for row in found:
             if row in LOSSY_ROWS and options.calls:
@@ -150,6 +167,8 @@ def _print_medians(found: Found) -> None:
     print("\nMedians of the rounds; the first system divided by this one")
     for row, by_system in found.items():
         for figure, first in next(iter(by_system.values())).items():
+            if figure == WORK:
+                continue
             for place, (system, figures) in enumerate(by_system.items()):
                 median_ms = statistics.median(figures[figure])
                 ratio = f" ratio={statistics.median(first) / median_ms:.2f}" if place else ""

@@ -2,6 +2,11 @@
 
     python -m bench.turns [--rounds 3] [--data keys]
 
+A node sends no heartbeat during a turn. On a Zero 2 W, LIMIT_MS is still less than an election
+timeout of `wired`. One log entry is always applied in one turn, so a few single entries exceed the
+limit: the end of a lease with 10,000 locks, a transaction with 500 deletions of a prefix, and a
+value of 16 MiB.
+
 The runs are deterministic. So each turn is measured once in each round, and its median counts.
 The exit status is 1 if a turn takes longer than LIMIT_MS of processor time.
 """

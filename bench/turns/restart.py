@@ -4,6 +4,8 @@
 
 Each line is measured twice: as the node counts, and with each transaction as one entry. The start
 is the processor time for a Zero 2 W, with about the longest log between two snapshots.
+Large transactions lead to a snapshot sooner. That keeps the start short, but with much data it
+doubles what the node writes for each key.
 """
 
 import re

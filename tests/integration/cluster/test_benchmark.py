@@ -126,10 +126,12 @@ def test_the_rows_on_wifi_use_the_simulated_links() -> None:
 
 @pytest.mark.root
 @pytest.mark.soak
-@pytest.mark.parametrize("cores", ["", "--slow-cores"])
+@pytest.mark.parametrize("cores", ["", "--slow-cores 0.4"])
 def test_each_call_on_a_board_crosses_the_simulated_links(cores) -> None:
     words = f"--systems raftpi --rounds 1 --seconds 0.2 --calls 3 {cores}".split()
     found = on_a_board.measure(on_a_board.parse(words))
+    for row in found.values():
+        assert len(row["raftpi"].pop(on_a_board.WORK, [])) == bool(cores)
     times_ms = [x for row in found.values() for [x] in row["raftpi"].values()]
     assert len(times_ms) == len(on_a_board.ROWS + on_a_board.LOSSY_ROWS)
     # A round trip crosses four links. No machine can be faster.

@@ -77,12 +77,10 @@ READERS_PATHS = {
 }
 # Of Ansible, podman, Helm, pytest and the benchmarks.
 OTHER_OPTIONS = {
-    "--all-links",
     "--ask-become-pass",
     "--diff",
     "--enable-threads",
     "--etcd",
-    "--slow-cores",
     "--limit",
     "--format",
     "--force-conflicts",

@@ -1,0 +1,48 @@
+"""The benchmark's slow cores have the same speed on every machine."""
+
+from itertools import accumulate
+from types import SimpleNamespace
+
+import pytest
+
+from bench import calibration, on_a_board, report
+from tests import ROOT
+
+
+def test_one_disturbed_repetition_does_not_count(monkeypatch):
+    monkeypatch.setattr(calibration, "REPEAT_COUNT", 3)
+    readings = accumulate([0, 0.02, 0, 0.5, 0, 0.03])
+    assert calibration.measure_work_s(readings.__next__) == pytest.approx(0.03)
+
+
+@pytest.mark.parametrize(
+    ("work_ms", "speed", "factors"),
+    [(11, 1, (4, 12)), (22, 1, (2, 6)), (5.5, 1, (8, 24)), (22, 0.4, (5, 15))],
+)
+def test_a_slower_machine_gets_smaller_factors(monkeypatch, work_ms, speed, factors):
+    monkeypatch.setattr(calibration, "measure_work_s", lambda: work_ms / 1000)
+    given = []
+    boards = SimpleNamespace(slow_down=lambda *both: given.append(both))
+    assert on_a_board.calibrate([boards, boards], speed) == pytest.approx(work_ms)
+    assert given == [pytest.approx(factors)] * 2
+
+
+def test_a_machine_cannot_simulate_a_faster_core():
+    with pytest.raises(RuntimeError, match=r"needs 50\.0 ms .* a core that needs 44\.0 ms"):
+        calibration.own_factor(4, 0.05)
+
+
+@pytest.mark.parametrize(
+    ("figures", "end"),
+    [({"work_ms": [12, 11, 19]}, "needed 12 ms (11 to 19)."), ({}, report.NOT_CALIBRATED)],
+)
+def test_the_page_says_how_its_figures_were_calibrated(figures, end):
+    found = {report.SLOW_BOARD: {"get": {"raftpi": figures}}, report.SLOWER_BOARD: {}}
+    [note] = report.calibration_note(found)
+    assert note.endswith(end)
+
+
+def test_the_page_states_the_work():
+    page = (ROOT / "docs/PERFORMANCE.md").read_text(encoding="utf-8")
+    assert f"formats {calibration.KEY_COUNT:,} keys" in page
+    assert f"{calibration.PASS_COUNT} times over" in page
