@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.output import columns, print_json, print_line, print_note
 from raftpi.config.removed_file import append_removed, removed_path
 from raftpi.errors import ConfigurationError, KeyProblem, UsageError
+from raftpi.rights import rights_from
 from raftpi.transport.keys import (
     TRUST_NAME,
     KeyExists,
@@ -244,6 +245,8 @@ def web_token(arguments: "Namespace") -> int:
         raise UsageError("NAME is missing; to see all tokens, use --list")
     elif problem := name_problem(name):
         raise UsageError(f"the name {problem}, not {name!r}")
+    else:
+        rights_from(name, read, write)  # a wrong prefix must not end the old token
     path, removed = (
         (Path(arguments.file), None) if arguments.file else _configured_paths(arguments.config)
     )

@@ -64,7 +64,8 @@ def test_the_last_line_names_a_token_that_boards_still_have(run, path, words, la
     assert list(path.parent.glob("removed.txt")) == []
 
 
-def test_a_board_lists_the_tokens_that_it_removes_or_renews(run, path, tmp_path) -> None:
+@pytest.fixture
+def config(path, tmp_path):
     config = tmp_path / "raftpi.toml"
     config.write_text(
         f"[node]\nid = 1\n[web]\ntokens = '{path}'\n"
@@ -72,6 +73,18 @@ def test_a_board_lists_the_tokens_that_it_removes_or_renews(run, path, tmp_path)
         "[[member]]\nid = 1\nname = 'pi1'\npeer = 'tcp://127.0.0.1:1'\n"
         "client = 'tcp://127.0.0.1:2'\nstatus = 'tcp://127.0.0.1:3'\n"
     )
+    return config
+
+
+def test_a_typo_in_a_renewal_leaves_the_old_token_valid(run, path, config) -> None:
+    run("web-token", "attic", "--write", "attic/", "--config", str(config))
+    before = read_tokens(path)
+    assert run("web-token", "attic", "--write", "attic/*", "--config", str(config))[0] == 2
+    assert read_tokens(path) == before
+    assert not config.with_name("removed.txt").exists()
+
+
+def test_a_board_lists_the_tokens_that_it_removes_or_renews(run, path, config, tmp_path) -> None:
     hashes = []
     for _ in range(2):
         run("web-token", "guest", "--config", str(config))
