@@ -44,7 +44,9 @@ class Removals:
         # The copy in memory is for a full disk. Without systemd, its directory may be missing.
         runtime = config.node.runtime
         self._paths = [runtime / HEARD_NAME] * os.access(runtime, os.W_OK) + [lasting]
-        self._heard = read_heard(*self._paths)
+        # A copy of another board's card has lines of this node, which no notice would replace.
+        stored = read_heard(*self._paths)
+        self._heard = frozenset(one for one in stored if one.sender != self._node_id)
         self._stored = {path: read_heard(path) for path in self._paths}
         self._store_due_us = 0
         self._told: set[int] = set()

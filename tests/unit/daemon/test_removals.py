@@ -106,6 +106,19 @@ def test_the_list_of_a_former_member_is_forgotten(boards):
     assert [one.refuses() for one in boards] == [False, False, True]
 
 
+def test_access_comes_back_on_a_card_that_was_copied_from_another_board(boards):
+    """The copy has what that board had heard of the node that now uses the copy."""
+    first, _, third = boards
+    third.file.write_text(GUEST)
+    exchange(*boards)
+    heard = (first.config.node.data / HEARD_NAME).read_text()
+    (third.config.node.data / HEARD_NAME).write_text(heard)
+    third.file.unlink()
+    third.boot()
+    exchange(*boards)
+    assert not any(one.refuses() for one in boards)
+
+
 def test_a_notice_is_sent_only_for_a_change_or_a_new_connection(boards):
     boards[0].file.write_text(GUEST)
     exchange(*boards)
