@@ -100,6 +100,18 @@ def test_no_file_of_the_owner_is_imported(ansible, tmp_path):
 
 
 @pytest.mark.slow
+def test_only_the_tasks_of_the_owner_run_without_isolation(ansible, tmp_path):
+    (tmp_path / "datetime.py").write_text("raise SystemExit('my own datetime.py')")
+    (tmp_path / "own.yml").write_text("- debug: {var: ansible_facts.system}")
+    tasks = yaml.safe_load((ROLE / "tasks/own_services.yml").read_text())[0]["block"]
+    own = [one for one in tasks if one["name"] == "Run your own tasks"]
+    environment = yaml.safe_load((PLAYBOOKS / "site.yml").read_text())[0]["environment"]
+    paths = dict.fromkeys(["raftpi_own_tasks", "raftpi_own_tasks_path"], "own.yml")
+    code, printed = play(ansible, tmp_path, own, environment, **paths)
+    assert (code, "my own datetime.py" in printed, "Linux" in printed) == (0, False, True), printed
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("tasks", ["check_card_ids", "read_card"])
 def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
     python = tmp_path / "python"
@@ -110,3 +122,31 @@ def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
     assert "msg: continues" not in printed
     is_compared = tasks == "check_card_ids"
     assert ("The SD card of pi2 cannot be read: Input/output error" in printed) == is_compared
+
+
+@pytest.mark.slow
+def test_the_admin_key_of_a_board_never_counts_as_removed(ansible, tmp_path):
+    """It was a client before it became a member, so its line has left raftpi_clients."""
+    clients = [{"name": "attic", "public": "own key"}, {"name": "guest", "public": "other key"}]
+    survey = {
+        "client_key": "own key",
+        "trusted": {"node": [{"name": "pi2"}], "client": clients},
+        "rights": {"is_by_hand": False, "clients": []},
+        "settings": {},
+        "removed": [],
+    }
+    (tmp_path / "filter_plugins").symlink_to(ROLE / "filter_plugins")
+    tasks = yaml.safe_load((ROLE / "tasks/save_inventory.yml").read_text())
+    show = {"debug": {"msg": "<{{ ([raftpi_record_part] | raftpi_record).removed | join }}>"}}
+    code, printed = play(
+        ansible,
+        tmp_path,
+        [next(one for one in tasks if "ansible.builtin.set_fact" in one), show],
+        raftpi_survey=survey,
+        raftpi_own_member={"id": 1},
+        raftpi_given_settings={},
+        raftpi_has_token_file=False,
+        raftpi_listed_clients=[],
+        raftpi_wanted_rights={"tokens": []},
+    )
+    assert (code, "<other key>" in printed) == (0, True), printed

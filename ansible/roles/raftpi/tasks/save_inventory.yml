@@ -20,7 +20,8 @@
         {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
         + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
       removed: "{{ raftpi_survey.removed }}"
-      has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') }}"
+      # The board's own key may have been in raftpi_clients before the board became a member.
+      has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') | list + [raftpi_survey.client_key] }}"
   no_log: true
 
 - name: Remove people, while the copy still lists them
