@@ -4,6 +4,8 @@
 
 The trials run side by side, each on its own boards (bench/systemd_boards.py). All entries of a
 trial are on one board. This prints each round, and then the figures for docs/PERFORMANCE.md.
+Each fault begins at a random moment. Half of the gaps take the carrier away, and the others only
+drop the frames.
 """
 
 import argparse
