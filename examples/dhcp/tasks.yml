@@ -1,6 +1,6 @@
 ---
 # Installs the service `dnsmasq`, with its leases as keys. It needs `dhcp_range` and `dhcp_router`.
-# See docs/SERVICES.md#dhcp-and-names.
+# See examples/dhcp/README.md.
 - name: Check that dnsmasq will run on one board only
   ansible.builtin.assert:
     that: raftpi_one_board.dnsmasq.address is defined

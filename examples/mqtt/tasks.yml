@@ -1,6 +1,6 @@
 ---
 # Installs the bridge on every board. `bridge_settings` has the settings of raftpi-mqtt.toml.
-# See docs/SERVICES.md#set-points-for-the-broker.
+# See docs/MQTT.md#install.
 - name: Update the package lists, even if one source fails
   ansible.builtin.apt: {cache_valid_time: 86400}
   changed_when: false

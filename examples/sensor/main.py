@@ -13,7 +13,7 @@ that `raftpi_web_tokens` names in the inventory, and let the playbook copy it:
     raftpi put set-points/attic 21.5
 
 Instead of all gateways, `GATEWAYS` may name one address that moves between them: see
-docs/SERVICES.md#one-address-for-phones-and-sensors.
+docs/SERVICES.md#give-the-gateways-one-address.
 
 Fill in the settings in a copy of this file outside the clone, so that Git never sees them. Then
 copy both files to the device. `make firmware` installs mpremote.

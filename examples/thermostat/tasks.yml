@@ -1,6 +1,6 @@
 ---
 # Installs the service `thermostat`. `thermostat_program` may name your own copy of the program.
-# See docs/SERVICES.md#a-program-that-remembers.
+# See examples/thermostat/README.md.
 - name: Install the thermostat
   ansible.builtin.copy:
     src: "{{ thermostat_program | default(playbook_dir ~ '/../examples/thermostat/thermostat.py') }}"

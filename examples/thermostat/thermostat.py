@@ -1,6 +1,6 @@
 """A service that keeps its set-point and a count in keys, so that it can go on on any board.
 
-See docs/SERVICES.md#a-program-that-remembers.
+See examples/thermostat/README.md.
 """
 
 import math

@@ -8,7 +8,7 @@ import re
 
 from raftpi.system.systemctl import systemctl
 
-_REMEDY = 'Write the unit as in docs/SERVICES.md, "Containers"'
+_REMEDY = "Write the unit as in examples/containers/README.md"
 _SETTINGS = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStopPost")
 # systemd shows a command without its quotes, so a call inside `sh -c` looks like any other.
 _COMMAND = re.compile(

@@ -18,7 +18,8 @@ def file_hazard(entry: Entry) -> str | None:
     return evidence and (
         f"it has {evidence}. Files do not move with a service, and the old ones return when it "
         f"comes back to a board. Name one board in its `boards`, or set its `{LOCAL_FILES}` to "
-        "true if each board may have its own files. See docs/SERVICES.md#what-fits"
+        "true if each board may have its own files. "
+        "See docs/SERVICES.md#which-services-can-move"
     )
 
 

@@ -21,7 +21,7 @@ def pod_hazard(unit: str) -> str | None:
         return None
     return (
         f"the pod of {source} could run on two boards, because systemd cannot kill its containers. "
-        'Write a .container file as in docs/SERVICES.md, "Containers"'
+        "Write a .container file as in examples/containers/README.md"
     )
 
 

@@ -11,6 +11,14 @@ from tests.project.docs.blocks import blocks
 from tests.support.waiting import WaitTimeout, wait_until
 
 PAGE = "docs/SERVICES.md"
+RECIPE_PAGES = (
+    PAGE,
+    "docs/MQTT.md",
+    "examples/dhcp/README.md",
+    "examples/dns/README.md",
+    "examples/recorder/README.md",
+    "examples/thermostat/README.md",
+)
 (EXAMPLE,) = blocks(PAGE, "yaml", "raftpi_own_tasks")
 # Tests trigger the job and count its attempts. Shortly before a due time, it would get one more.
 ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "2199-01-01 03:00"}\n'
@@ -42,7 +50,7 @@ MOVE_LIMIT_S = 150
 
 
 def block(language: str, containing: str) -> str:
-    (found,) = blocks(PAGE, language, containing)
+    (found,) = [text for page in RECIPE_PAGES for text in blocks(page, language, containing)]
     return found
 
 

@@ -1,4 +1,4 @@
-"""The recipes of SERVICES.md, used from another computer before and after a pulled cable."""
+"""The manual's recipes for services, used from outside before and after a pulled cable."""
 
 import json
 import re

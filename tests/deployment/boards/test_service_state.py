@@ -1,4 +1,4 @@
-"""The three recipes of SERVICES.md that remember, through each fault and the way back.
+"""The three recipes of the manual that remember, through each fault and the way back.
 
 All services are on the first board before a fault, so that one fault tests all of them.
 """
@@ -48,7 +48,7 @@ SET_POINT = "raftpi/home/set-point"
 COUNT = "raftpi/home/heated-seconds"
 VALVE = "house/valve"
 DELAY_LIMIT_MS = 3000
-WARNING = "#what-fits"
+WARNING = "#which-services-can-move"
 # Debian's own settings turn persistence on.
 BROKER_WITH_PERSISTENCE = "listener 1883\npassword_file /run/mosquitto-passwords\n"
 DROP_IN = "/etc/systemd/system/mosquitto.service.d/settings.conf"

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.slow]
 
 LIMIT_S = 120
-PAGE = "docs/SERVICES.md"
+PAGE = "examples/containers/README.md"
 IMAGE = "docker.io/library/nginx:stable"
 PROCESSES = "--full '^sh /workload'"
 # It ignores SIGTERM, unless a test creates /polite in the container.

@@ -138,7 +138,7 @@ def everything_shipped() -> str:
         path.read_text(encoding="utf-8")
         for folder in SHIPPED
         for path in sorted((ROOT / folder).rglob("*"))
-        if path.is_file() and path.suffix != ".pyc"
+        if path.is_file() and path.suffix not in (".pyc", ".md")
     )
 
 

@@ -57,7 +57,7 @@ def test_the_usual_units_get_both_causes(warning_of, text):
     assert warning.startswith("stack.service ")
     assert OUTLASTS in warning
     assert RESTARTS in warning
-    assert warning.endswith('docs/SERVICES.md, "Containers"')
+    assert warning.endswith("examples/containers/README.md")
 
 
 @pytest.mark.parametrize(
@@ -99,7 +99,7 @@ def test_other_units_get_no_warning(warning_of, text):
 
 
 def test_the_recipe_of_the_manual_gets_no_warning_and_needs_its_precautions(warning_of):
-    (recipe,) = blocks("docs/SERVICES.md", "ini", "docker compose")
+    (recipe,) = blocks("examples/containers/README.md", "ini", "docker compose")
     assert warning_of(recipe) is None
     assert RESTARTS in warning_of(re.sub(r".*docker update.*", "", recipe))
     assert OUTLASTS in warning_of(recipe.replace("ExecStopPost=", "ExecStop="))
