@@ -13,9 +13,10 @@ ITEMS = "each"
 
 @cache
 def _text() -> str:
-    """Return all pages for users, which are those that INTERNALS.md does not list."""
+    """Return all pages for users, which excludes those that the index lists under Internals."""
     docs = ROOT / "docs"
-    table = re.findall(r"^\| \[.*?\]\((.*?)\)", (docs / "INTERNALS.md").read_text("utf-8"), re.M)
+    _, internals = (docs / "README.md").read_text("utf-8").split("\n## Internals\n")
+    table = re.findall(r"^\| \[.*?\]\((.*?)\)", internals, re.M)
     pages = [page for page in docs.glob("*.md") if page.name not in table]
     return "\n".join(page.read_text("utf-8") for page in (ROOT / "README.md", *pages))
 

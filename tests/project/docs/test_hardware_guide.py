@@ -20,11 +20,12 @@ def test_the_configuration_for_an_installation_by_hand_is_valid() -> None:
 
 
 def test_the_timings_are_those_of_the_profiles() -> None:
+    page = (ROOT / "docs/OPERATIONS.md").read_text(encoding="utf-8")
     for name, timing in PROFILES.items():
         low_ms, high_ms = timing.election_min_us // 1000, timing.election_max_us // 1000
         range_ms = f"{low_ms}–{high_ms} ms"
         range_s = f"{low_ms / 1000:g}–{high_ms / 1000:g} s"
-        (row,) = re.findall(rf"^\| `{name}` \|.*$", GUIDE, re.MULTILINE)
+        (row,) = re.findall(rf"^\| `{name}` \|.*$", page, re.MULTILINE)
         assert range_ms in row or range_s in row
         assert f"| {timing.heartbeat_us // 1000} ms |" in row
 

@@ -35,7 +35,9 @@ BLOCKS = {
 # test_tutorial_and_recipes.py runs this block, which ends only when it is killed.
 (THERMOSTAT,) = blocks("docs/RECIPES.md", "python", "is_stale")
 RUN_ELSEWHERE = (RUN_BY_PYTEST, FOR_MICROPYTHON, THERMOSTAT)
-RUN_HERE = [name for name, code in BLOCKS.items() if code not in RUN_ELSEWHERE]
+# test_readme_program.py runs this block, which never ends.
+(CONTROLLER,) = blocks("README.md", "python")
+RUN_HERE = [name for name, code in BLOCKS.items() if code not in (*RUN_ELSEWHERE, CONTROLLER)]
 NEEDS_ASYNC_CLIENT = re.compile(r"^async (with|for) ", re.MULTILINE)
 PROGRAMS = {
     path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")
@@ -53,7 +55,6 @@ API_OUTPUTS = dict(
 # What a block with this text must print.
 PRINTED = {
     '"- revision"': r"hello - revision \d+\n",
-    '"temperature"': r"72\.5",
     'watch("room/")': r"room/bath.* .*22\.5",
     ".observe()": r"nobody\n",
 }

@@ -18,14 +18,18 @@ pytestmark = pytest.mark.slow
 CONDA = Path(sys.prefix) / "conda"
 # These run after a node was killed, so the two others must both store each write.
 WHILE_IT_RUNS = """
-python example.py | sed 's/^/example: /'
 python -c '
 import subprocess
-command = ["raftpi", "watch", "temperature", "--after", "0"]
+with subprocess.Popen(["python", "-u", "example.py"], stdout=subprocess.PIPE, text=True) as example:
+    try:
+        print("example:", next(line for line in example.stdout if "waiting" not in line))
+    finally:
+        example.terminate()
+command = ["raftpi", "watch", "room/", "--after", "0"]
 with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
     try:
-        next(line for line in watch.stdout if "72.5" in line)
-        subprocess.run(["raftpi", "lock", "heater", "raftpi", "put", "temperature", "73.5"], check=True)
+        next(line for line in watch.stdout if "21.5" in line)
+        subprocess.run(["raftpi", "lock", "pump", "raftpi", "put", "room/attic", "73.5"], check=True)
         print("watched:", next(line for line in watch.stdout if "73.5" in line))
     finally:
         watch.terminate()
@@ -64,7 +68,7 @@ def test_the_commands_of_the_readme_a_watch_and_a_lock(tmp_path: Path) -> None:
             subprocess.run([".venv/bin/raftpi", "cluster", "clean"], cwd=clone, check=False)
     newest = re.findall(r"Python 3\.11 to (3\.\d+)", readme)[0]
     assert re.search(rf"^Python {newest}\.\d+ \| packaged by conda-forge", output, re.M)
-    assert "example: 72.5" in output
-    assert re.search(r"^watched: .*temperature.*73\.5", output, re.M)
+    assert "example: {'room/attic': '21.5'}" in output
+    assert re.search(r"^watched: .*room/attic.*73\.5", output, re.M)
     assert "keys.jsonl.gz: 1 key of revision" in output
     assert not re.search("Traceback|Warning", output)
