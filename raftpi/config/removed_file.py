@@ -5,9 +5,9 @@ nodes tell each other their lists (daemon/removals.py), and store what they hear
 """
 
 import re
+from _blake2 import blake2s  # `hashlib` would load OpenSSL, which takes 4 MB in the daemon
 from collections.abc import Iterable
 from contextlib import suppress
-from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
@@ -37,7 +37,7 @@ class Heard(NamedTuple):
 
 def removal_digest(entry: str) -> str:
     """Return the short form of a public key or of a token's hash, which the nodes exchange."""
-    return sha256(entry.encode()).hexdigest()[:16]
+    return blake2s(entry.encode(), digest_size=8).hexdigest()
 
 
 def removed_path(trusted: Path) -> Path:
