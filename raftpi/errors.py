@@ -22,7 +22,7 @@ class Refused(RaftpiError):
 
 
 class PermissionDenied(Refused):
-    """The client key or token lacks a right that the request needs. The message names it."""
+    """The client key or token lacks a permission for the request. The message names it."""
 
 
 class Timeout(RaftpiError):
@@ -32,7 +32,7 @@ class Timeout(RaftpiError):
 
 
 class Unavailable(RaftpiError):
-    """There is no leader, no majority or no connection. Nothing was changed.
+    """There is no leader, no quorum or no connection. Nothing was changed.
 
     `missing` is "connection" if a node that is needed cannot be reached, "quorum" if the nodes that
     answer have no majority, and else "".

@@ -20,9 +20,9 @@ Create all node keys and client keys of a cluster in one directory: a
 subdirectory with the files for /etc/raftpi of each board, and a subdirectory
 for other clients. Existing keys are kept."""
 KEYS_SWITCH = """\
-Replace the node key in FILE by the one that `raftpi keys new FILE --next` has
+Replace the node key in FILE by the key that `raftpi keys new FILE --next` has
 created. First, the new public key must be in the trusted.toml of every board,
-beside the old one. Afterwards, restart raftpi on this board. The old key is
+beside the old key. Afterwards, restart raftpi on this board. The old key is
 kept as NAME.old.key; delete it when trusted.toml does not list it any more.
 The command can be repeated."""
 KEYS_EXAMPLES = """\
@@ -62,12 +62,12 @@ def _add_keys_new(actions: Commands) -> None:
     new.add_argument(
         "--next",
         action="store_true",
-        help="create the node key that will replace the one in FILE, beside it (see `keys switch`)",
+        help="create the node key that will replace the key in FILE, beside it (see `keys switch`)",
     )
 
 
 def _add_keys_switch(actions: Commands) -> None:
-    text = "replace the node key of a board by the one that `keys new --next` has created"
+    text = "switch a board to the node key that `keys new --next` has created"
     switch = _keys_action(
         actions,
         "switch",
@@ -150,7 +150,7 @@ def add_web_token(commands: Commands) -> None:
             help=f"limit the token: it may {allowed} the keys and locks that begin with PREFIX "
             "('*': all); may be repeated",
         )
-    token.add_argument("--list", action="store_true", help="show who has which rights")
+    token.add_argument("--list", action="store_true", help="show who has which permissions")
     token.add_argument("--remove", action="store_true", help="delete the user's token")
     where = token.add_alternatives()
     add_board_config(where)

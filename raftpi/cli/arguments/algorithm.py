@@ -52,7 +52,7 @@ def add_sim(commands: Commands) -> None:
     sim.add_argument(
         "--progress",
         action="store_true",
-        help="check that followers catch up and watches go on, with narrow links and slow nodes",
+        help="check that followers catch up and watches continue, with narrow links and slow nodes",
     )
     sim.add_argument(
         "--compare",

@@ -34,7 +34,7 @@ def add_status(commands: Commands) -> None:
 
 
 def add_show(commands: Commands) -> None:
-    text = "write all the time, and show what happens when boards leave"
+    text = "write continuously, and show what happens when boards fail"
     show = command(commands, "show", text, "raftpi show --web", "raftpi.cli.commands.show:show")
     show.add_argument(
         "--web", action="store_true", help="also serve the dashboard, only to you on this computer"
@@ -105,11 +105,11 @@ def add_member(commands: Commands) -> None:
 DISCOVER = """\
 List the boards in this network that publish themselves with multicast DNS
 (avahi), and those in the configuration of the cluster. New boards are shown
-with the next step to add them. They are never trusted by themselves."""
+with the next step to add them. They are never trusted automatically."""
 
 
 def add_discover(commands: Commands) -> None:
-    text = "list the boards in this network, and how to add new ones"
+    text = "list the boards in this network, and how to add a board"
     discover = command(
         commands, "discover", text, "raftpi discover", "raftpi.cli.commands.discover:discover"
     )
@@ -117,15 +117,14 @@ def add_discover(commands: Commands) -> None:
 
 
 UPGRADE = """\
-After an upgrade, the cluster uses new features only when this is allowed,
-because older releases cannot read them. Afterwards no board can go back to an
-older release."""
+After a rolling upgrade, the cluster uses new features only when you allow it,
+because older releases cannot read them. Afterwards no rollback is possible."""
 
 
 def add_upgrade(commands: Commands) -> None:
     upgrade = commands.add_parser(
         "upgrade",
-        help="allow the features of a new release, when all boards have it",
+        help="finish a rolling upgrade, when all boards have the new release",
         description=UPGRADE,
         epilog="examples:\n  raftpi upgrade status\n  raftpi upgrade finish",
     )

@@ -23,14 +23,18 @@ example, COMMAND and all processes that it has started get SIGTERM, and SIGKILL
 before another board can hold the lock. They have a fifth of --ttl to end. When
 COMMAND ends, so do the processes that it leaves behind.
 
-COMMAND can read the token of the lock in RAFTPI_LOCK_TOKEN. It grows with
-every holder.
+COMMAND can read the fencing token in RAFTPI_LOCK_TOKEN. It grows with every
+holder.
+
+SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are passed on to COMMAND.
+Ctrl-Z also stops the renewals, so continue within a third of --ttl. If you use
+setsid, add --wait, or COMMAND seems to end immediately.
 
 A short job would run on one board after the other. Use `raftpi once` for it.
 
-exit codes: that of COMMAND; 5 the lock was lost, 126 COMMAND cannot be run,
-127 it does not exist. With --wait also 4 another program holds the lock, 3 or 4
-no majority"""
+exit codes: that of COMMAND, or 128 plus the signal that ended it; 5 the lock
+was lost, 126 COMMAND cannot be run, 127 it does not exist. With --wait also 4
+another program holds the lock, 3 or 4 no quorum"""
 LOCK_EXAMPLE = """\
 raftpi lock heater python3 heater.py
   raftpi once --calendar 03:00 backup ./backup.sh --all"""
@@ -48,7 +52,7 @@ minutes. A board that has not tried is preferred. COMMAND is ended as with
 `raftpi lock`.
 
 exit codes: that of COMMAND; 0 also if it is not due or is stopped, 1 also if no
-attempt is left for this board now, 3 or 4 no majority, 5 the lock was lost"""
+attempt is left for this board now, 3 or 4 no quorum, 5 the lock was lost"""
 ONCE_EXAMPLE = "raftpi once --calendar 03:00 backup ./backup.sh --all"
 
 
@@ -114,7 +118,7 @@ def add_locks(commands: Commands) -> None:
         "--free",
         metavar="NAME",
         help="free a stuck lock safely: its holder cannot renew its lease any more, and the lock "
-        "passes on when the time to live is over. The other locks and keys of that lease end too",
+        "passes on when the TTL is over. The other locks and keys of that lease end too",
     )
     locks.add_argument(
         "--end-pause",

@@ -30,7 +30,7 @@ SOAK_S = float(os.environ.get("GREENHOUSE_S", soak_size(60, full=300)))
 
 
 def latest_end_s(leader_changes: int) -> float:
-    """Return how long after the death of its owner a lease may end, see docs/DETAILS.md."""
+    """Return how long after the death of its owner a lease may end, see docs/LIMITS.md."""
     return (leader_changes + 1) * TTL_S / 0.95 + leader_changes * ELECTION_S + 0.15
 
 

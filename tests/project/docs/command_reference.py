@@ -15,12 +15,12 @@ from raftpi.cli.parser import Parser
 PAGE = Path(__file__).parents[3] / "docs" / "COMMAND_REFERENCE.md"
 
 INTRODUCTION = """\
-# Command reference
+# CLI reference
 
 <!-- Do not edit: `python -m tests.project.docs.command_reference` writes this page. -->
 
 This page lists every command of `raftpi` with its options. `raftpi help put` shows the same for \
-one command. To learn the everyday commands, read [COMMAND.md](COMMAND.md) first."""
+one command. To learn the everyday commands, read [CLI](COMMAND.md) first."""
 COMMON = """\
 ## Common options
 

@@ -32,9 +32,9 @@ BLOCKS = {
 }
 # tests/integration/firmware runs this block, on MicroPython.
 (FOR_MICROPYTHON,) = blocks("docs/MICROCONTROLLERS.md", "python")
-# test_tutorial_and_recipes.py runs this block, which ends only when it is killed.
-(THERMOSTAT,) = blocks("docs/RECIPES.md", "python", "is_stale")
-RUN_ELSEWHERE = (RUN_BY_PYTEST, FOR_MICROPYTHON, THERMOSTAT)
+# test_coordination_page.py runs these programs, which end only when they are killed.
+ENDLESS_PROGRAMS = blocks("docs/COORDINATION.md", "python", "with Client()")
+RUN_ELSEWHERE = (RUN_BY_PYTEST, FOR_MICROPYTHON, *ENDLESS_PROGRAMS)
 # test_readme_program.py runs this block, which never ends.
 (CONTROLLER,) = blocks("README.md", "python")
 RUN_HERE = [name for name, code in BLOCKS.items() if code not in (*RUN_ELSEWHERE, CONTROLLER)]
