@@ -30,6 +30,8 @@ from raftpi.web.tokens import ADMIN
 HOME = 1
 # Nodes send their status ten times a second. One that is silent for this long is offline.
 SILENCE_US = 1_000_000
+# After a longer time between two reads, this worker was late, and statuses may still wait for it.
+LATE_US = 250_000
 
 
 class JsBytes(Protocol):
@@ -208,10 +210,12 @@ class PageStatuses:
         self._clock_us = clock_us
         self._newest: dict[int, NodeStatus] = {}
         self._received_us: dict[int, int] = {}
+        self._last: dict[int, NodeStatus] = {}
+        self._read_us = clock_us()
 
     def add(self, status: NodeStatus) -> None:
         """Keep a status that has arrived."""
-        self._newest[status.id] = status
+        self._newest[status.id] = self._last[status.id] = status
         self._received_us[status.id] = self._clock_us()
 
     def disconnect(self, node_id: int) -> None:
@@ -220,6 +224,13 @@ class PageStatuses:
 
     def read(self) -> Mapping[int, NodeStatus]:
         newest, self._newest = self._newest, {}
+        now_us = self._clock_us()
+        late_us, self._read_us = now_us - self._read_us - LATE_US, now_us
+        if late_us > 0:  # that time is no silence of the nodes
+            for node_id, received_us in self._received_us.items():
+                self._received_us[node_id] = min(received_us + late_us, now_us)
+                if self.connected(node_id):
+                    newest[node_id] = self._last[node_id]
         return newest
 
     def connected(self, node_id: int) -> bool:

@@ -197,3 +197,15 @@ def test_a_node_is_connected_while_its_statuses_arrive() -> None:
     assert not statuses.connected(1)
     statuses.close()
     assert closed == [statuses]
+
+
+def test_the_delay_of_the_gateway_is_no_silence_of_a_node() -> None:
+    clock = Clock()
+    statuses = PageStatuses(lambda closed: None, clock)
+    statuses.add(make_status(1))
+    statuses.read()
+    seen = []
+    for _ in range(4):
+        clock.now_us += 6_000_000
+        seen.append((list(statuses.read()), statuses.connected(1)))
+    assert seen == [([1], True)] * 3 + [([], False)]
