@@ -253,12 +253,20 @@ def web_token(arguments: "Namespace") -> int:
     if arguments.list:
         _list_tokens(path, as_json=arguments.json)
         return 0
-    earlier = find_token(path, name)
-    if earlier is not None and removed is not None:
-        # First, so that an interruption cannot leave the token valid on the other boards.
-        append_removed(removed, earlier.sha256)
+    try:
+        earlier = find_token(path, name)
+        if earlier is not None and removed is not None:
+            # First, so that an interruption cannot leave the token valid on the other boards.
+            append_removed(removed, earlier.sha256)
+        if earlier is not None and arguments.remove:
+            remove_token(path, name)
+    except KeyProblem as error:
+        if arguments.remove:
+            raise KeyProblem(f"{error}. Still accepted: the token {name}") from error
+        raise
     if arguments.remove:
-        remove_token(path, name)
+        if earlier is None:
+            raise KeyProblem(f"{path} has no token named {name}")
         print_note(f"the token of {name} was deleted from {path}")
         _note_still_accepted(f"the token {name}", is_told=removed is not None)
         return 0

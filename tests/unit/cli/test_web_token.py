@@ -64,6 +64,14 @@ def test_the_last_line_names_a_token_that_boards_still_have(run, path, words, la
     assert list(path.parent.glob("removed.txt")) == []
 
 
+def test_a_removal_that_fails_names_the_token_in_its_last_line(run, path) -> None:
+    run("web-token", "guest", "--file", str(path))
+    assert "Still" not in run("web-token", "gust", "--remove", "--file", str(path))[2]
+    path.write_text(path.read_text() + "[[token]]\n")
+    code, _, err = run("web-token", "guest", "--remove", "--file", str(path))
+    assert (code, err.endswith("Still accepted: the token guest\n")) == (16, True)
+
+
 @pytest.fixture
 def config(path, tmp_path):
     config = tmp_path / "raftpi.toml"
