@@ -1,7 +1,8 @@
 """The answers of a guard. Only "safe" lets a step go on.
 
-A guard is the check before a step that can lose data, split the cluster or give access. They are
-listed in docs/GUARDS.md. A guard that finds its step unsafe raises Refused itself.
+A guard is the check before a step that can lose data, split the cluster or give access. A guard
+that finds its step unsafe raises Refused itself. A board that does not answer may still run, so a
+check that could not be made stops the step too.
 """
 
 from enum import Enum
