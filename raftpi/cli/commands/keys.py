@@ -30,6 +30,7 @@ from raftpi.web.tokens import ADMIN, LIMITED, READ, add_token, find_token, read_
 if TYPE_CHECKING:
     from argparse import Namespace
 
+    from raftpi.config.token_file import Token
     from raftpi.rights import Rights
 
 KEY_SUFFIX = ".key"
@@ -253,23 +254,10 @@ def web_token(arguments: "Namespace") -> int:
     if arguments.list:
         _list_tokens(path, as_json=arguments.json)
         return 0
-    try:
-        earlier = find_token(path, name)
-        if earlier is not None and removed is not None:
-            # First, so that an interruption cannot leave the token valid on the other boards.
-            append_removed(removed, earlier.sha256)
-        if earlier is not None and arguments.remove:
-            remove_token(path, name)
-    except KeyProblem as error:
-        if arguments.remove:
-            raise KeyProblem(f"{error}. Still accepted: the token {name}") from error
-        raise
     if arguments.remove:
-        if earlier is None:
-            raise KeyProblem(f"{path} has no token named {name}")
-        print_note(f"the token of {name} was deleted from {path}")
-        _note_still_accepted(f"the token {name}", is_told=removed is not None)
+        _remove_token(path, name, removed)
         return 0
+    earlier = _list_as_removed(path, name, removed)
     role = ADMIN if arguments.admin else LIMITED if read or write else READ
     if role == READ and earlier is not None and earlier.role == LIMITED:
         role, read, write = LIMITED, earlier.read, earlier.write
@@ -288,6 +276,30 @@ def web_token(arguments: "Namespace") -> int:
     if earlier is not None:
         _note_still_accepted(f"the old token {name}", is_told=removed is not None)
     return 0
+
+
+def _remove_token(path: Path, name: str, removed: Path | None) -> None:
+    """Delete a token, and say where it still works. Raises KeyProblem."""
+    try:
+        if earlier := _list_as_removed(path, name, removed):
+            remove_token(path, name)
+    except KeyProblem as error:
+        raise KeyProblem(f"{error}. Still accepted: the token {name}") from error
+    if earlier is None:
+        raise KeyProblem(f"{path} has no token named {name}")
+    print_note(f"the token of {name} was deleted from {path}")
+    _note_still_accepted(f"the token {name}", is_told=removed is not None)
+
+
+def _list_as_removed(path: Path, name: str, removed: Path | None) -> "Token | None":
+    """Add a user's present token to the board's removed.txt, and return it. Raises KeyProblem.
+
+    This comes first, so that an interruption cannot leave the token valid on the other boards.
+    """
+    earlier = find_token(path, name)
+    if earlier is not None and removed is not None:
+        append_removed(removed, earlier.sha256)
+    return earlier
 
 
 def _note_still_accepted(label: str, *, is_told: bool) -> None:
