@@ -466,7 +466,8 @@ KEYS: tuple[ConfigKey, ...] = (
         minimum=1,
         maximum=10_000,
         default=7,
-        doc="so many of the newest copies stay, and the last copy of each of so many days",
+        doc="how many of the newest backups are kept, and for how many days the last backup of "
+        "each day is kept",
     ),
     ConfigKey(
         section="chaos",

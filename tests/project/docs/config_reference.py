@@ -107,7 +107,7 @@ raftpi`, on every board |
 | `[web]` | `sudo systemctl restart raftpi-web` |
 | `[strip]` | `sudo systemctl restart raftpi-strip` |
 | this board's own addresses, or any other section | `sudo systemctl restart raftpi`, on one \
-board after the other |
+board at a time |
 
 A reload interrupts nothing. The journal says if a change still needs a restart. If the file has \
 a mistake, the journal names it, and the node keeps its old settings.
@@ -169,24 +169,16 @@ SECTION_NOTES = {
     "or remove a board later, see [MEMBERS.md](MEMBERS.md).\n\nThe host in an address"
     " is an IP address or a host name. If a name gets a new address, the nodes follow"
     " it. With node keys, they do so as soon as that board connects to them.\n\n"
-    "With node keys, a cluster also works while names do not resolve. Nodes and clients keep "
-    "the last good addresses in the file [`known-addresses`](FORMAT.md#known-addresses), and "
-    "try them at once. Each node tells clients where it reaches the others, so one name or "
-    "address is enough: `raftpi status --endpoints 192.168.1.21:7201 --key FILE`.\n\n"
-    "- Such an address is only a hint, and the node key proves who answers.\n"
-    "- Two boards need their names only if both have new addresses.\n"
-    "- A client also needs the name of a board whose key has changed.\n"
-    "- If a board reaches no majority while the others have a leader, a client also tries "
-    "the address that they or the name server give for it. So it leaves a replaced board that was "
-    "switched on again.\n\n"
-    "Without keys, nothing is stored, and only running nodes and programs keep the "
-    "addresses that they have found."
+    "With node keys, a cluster also works while names do not resolve, because nodes and clients "
+    "keep the last good addresses in the file [`known-addresses`](FORMAT.md#known-addresses). Each "
+    "node tells clients where it reaches the others, so a client needs only one address: "
+    "`raftpi status --endpoints 192.168.1.21:7201 --key FILE`."
     "\n\nWith an IP "
     "address, a board listens on that address only. With a name, it listens on all "
     "its addresses, unless its `/etc/hosts` has an address for this name. 127.0.0.1, "
     "127.0.1.1 and ::1 do not count there, because Debian writes them for the name of"
     " the board itself.\n\n"
-    "A board behind NAT is the exception to equal tables. Write its private address into its own "
+    "A board behind NAT needs different tables. Write its private address into its own "
     "file, and the address of the router into those of the others. The router must forward "
     "[its ports](SECURITY.md#ports-for-a-firewall). `make boards` overwrites these files, so you "
     "must repeat the change after each run.",
