@@ -1,8 +1,7 @@
 """How much memory this board has, how much of it the data may take, and whether a start fits.
 
 A node needs more memory than the data itself: the log since the last snapshot, old values while a
-snapshot is written, and a second copy while it receives one. docs/DETAILS.md, "Memory",
-has the measured figures.
+snapshot is written, and a second copy while it receives one.
 """
 
 import mmap

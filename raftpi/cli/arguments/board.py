@@ -6,6 +6,10 @@ from raftpi.system.durations import plain_number
 
 # The lock of a dead board ends within this time, unless the service has a long time to stop.
 WISH_WAIT_S = 90.0
+MOVE = """\
+Move a service to a standby. Nothing is stopped unless BOARD is a waiting
+standby. If another standby has just died, the move first waits until that
+standby's lock has expired. The service keeps running meanwhile."""
 
 
 def add_node(commands: Commands) -> None:
@@ -106,6 +110,7 @@ def add_one_board(commands: Commands) -> None:
     wish("stop", "stop a service or job on all boards, until `start`", "heater")
     wish("start", "end a stop, and the pauses after failures", "heater")
     move = wish("move", "move a service to a standby", "mosquitto pi1")
+    move.description = MOVE
     move.add_argument("board", metavar="BOARD", help="the name of that board")
     apply = action(
         "apply", "install the services and jobs of a file on this board", "one-board.toml"

@@ -16,7 +16,8 @@ def add_status(commands: Commands) -> None:
     status.add_argument(
         "--compare",
         action="store_true",
-        help="like --check, but also read all keys from every node and compare them",
+        help="like --check, but also read all keys from every node and compare them. Sessions, "
+        "leases and locks are not compared",
     )
     status.add_argument("--watch", action="store_true", help="repeat until Ctrl-C")
     status.add_argument(

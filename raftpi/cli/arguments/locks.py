@@ -49,7 +49,7 @@ COMMAND only if a time has passed within the last 17 minutes.
 While COMMAND runs, all other calls wait, and one takes over if it fails.
 There are three attempts for each time, the last usually in a call after ten
 minutes. A board that has not tried is preferred. COMMAND is ended as with
-`raftpi lock`.
+`raftpi lock`, but not by `raftpi one-board stop`.
 
 exit codes: that of COMMAND; 0 also if it is not due or is stopped, 1 also if no
 attempt is left for this board now, 3 or 4 no quorum, 5 the lock was lost"""

@@ -205,7 +205,7 @@ def test_a_service_that_failed_everywhere_is_tried_slowly_and_returns_by_itself(
     before = rig.entry_count()
     start_count = len(rig.starts)
     rig.run(8 * MINUTE_S)
-    # docs/DETAILS.md has these figures.
+    # Each board tries once in the longest pause, and each try is four writes to all SD cards.
     assert len(rig.starts) - start_count == pytest.approx(3 * 8 * MINUTE_S / 160, abs=1)
     assert (rig.entry_count() - before) / (len(rig.starts) - start_count) == pytest.approx(
         4, abs=0.5
