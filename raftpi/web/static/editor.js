@@ -15,6 +15,8 @@ const read = (route, key) => request('GET', `${route}/${key}`).catch((error) => 
   throw error;
 });
 
+const isSame = (a, b) => ['revision', 'value', 'value_base64'].every((field) => a[field] === b[field]);
+
 /** Return the line ending of a text, or '' if it has several kinds: a text field knows only one. */
 function lineEnding(text) {
   if (!text.includes('\r')) return '\n';
@@ -60,7 +62,8 @@ customElements.define('raft-editor', class extends PageElement {
 
   /** Open a row of the table. A short value is there at once, for a phone opens its keyboard only during the tap. */
   async open({ key, name, value, revision, shown }) {
-    const edit = this.begin({ key, name, entry: shown === 'all' ? { value, revision } : null });
+    const isWhole = shown === 'all' && !name.endsWith('…');
+    const edit = this.begin({ key, name, entry: isWhole ? { value, revision } : null });
     this.readExpiry(edit);
     if (edit.entry) return;
     try {
@@ -130,14 +133,18 @@ customElements.define('raft-editor', class extends PageElement {
   async send(edit, { method, isDone }, key, value) {
     if (state.isDisconnected) throw { outcome: 'failed', detail: 'there is no connection to the gateway.' };
     if (/^\.\.?$/.test(key)) throw { outcome: 'failed', detail: 'a browser cannot put this name into a URL. Use a command.' };
-    const { revision } = edit.other ?? edit.entry;
-    try {
-      return await request(method, `/v1/kv/${key}?revision=${revision}${method === 'PUT' ? '&lease=keep' : ''}`, value);
-    } catch (error) {
-      if (error.status !== 412) throw error;
+    const shown = edit.other ?? edit.entry;
+    const detail = shown.revision ? 'somebody else has changed this key.' : 'this key exists already.';
+    // The revision alone is not enough: a cluster that has replaced the shown one gives the same numbers again.
+    let other = await read('/client/read', key).catch((error) => { throw { outcome: 'failed', detail: error.detail }; });
+    if (isSame(other, shown)) {
+      try {
+        return await request(method, `/v1/kv/${key}?revision=${shown.revision}${method === 'PUT' ? '&lease=keep' : ''}`, value);
+      } catch (error) {
+        if (error.status !== 412) throw error;
+      }
+      other = await read('/client/read', key).catch(() => { throw { outcome: 'failed', detail }; });
     }
-    const detail = revision ? 'somebody else has changed this key.' : 'this key exists already.';
-    const other = await read('/client/read', key).catch(() => { throw { outcome: 'failed', detail }; });
     if (isDone(other, value)) return { outcome: 'committed' }; // for example by an earlier attempt, whose answer was lost
     // The key has another revision now, so no earlier attempt can change it any more.
     Object.assign(edit, { other, isInDoubt: false });

@@ -148,7 +148,7 @@ def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     keyboard.press("Enter")
     editor.expect_result("committed", "Deleted")
     assert [one.key for one in client.list()] == [b"a row above", b"taken"]
-    dashboard.visit.ignore("412")
+    dashboard.visit.ignore("404")  # the read before the new key is written
 
 
 def test_the_filter_finds_and_follows_keys_that_were_not_loaded(open_editor, client):
@@ -189,14 +189,52 @@ def test_the_leader_is_killed_during_a_save(open_editor, client, cluster):
     leader = cluster.wait_for_leader().id
     editor = open_editor(at=leader % 3 + 1)
     editor.open("mode").fill("off")
-    cluster.pause(leader)  # so that it dies before it has answered
-    try:
-        with editor.page.expect_request(re.compile("/v1/kv/")):
-            editor.press("Save")
-    finally:
+
+    def kill_leader(route):
+        cluster.pause(leader)  # so that it dies before it has answered
+        route.continue_()
         cluster.kill(leader)
+
+    editor.page.route(re.compile("/v1/kv/"), kill_leader, times=1)
     try:
+        editor.press("Save")
         editor.expect_result("committed", "Saved")
         assert client.get("mode").value == b"off"
     finally:
         cluster.start()
+
+
+def test_a_save_does_not_overwrite_the_same_revision_in_another_cluster(open_editor, client):
+    """After `cluster clean`, or a restore, revisions begin again."""
+    client.put("mode", "of the new cluster")
+    revision = client.get("mode").revision
+    editor = open_editor()
+    expect(editor.button("mode")).to_be_visible()
+    row = {"key": "mode", "name": "mode", "value": "eco", "shown": "all", "revision": revision}
+    editor.page.locator("raft-editor").evaluate("(editor, row) => editor.open(row)", row)
+    editor.field.fill("off")
+    editor.press("Save")
+    editor.expect_result("failed", "somebody else has changed this key")
+    expect(editor.dialog.locator("pre")).to_have_text("of the new cluster")
+    assert client.get("mode").value == b"of the new cluster"
+    editor.press("Replace with mine")
+    editor.expect_result("committed", "Saved")
+    assert client.get("mode").value == b"off"
+
+
+def test_the_editor_shows_the_whole_of_a_long_name(open_editor, client):
+    client.put("x" * 100 + "/end", "v")
+    editor = open_editor()
+    expect(editor.open("x" * 100 + "…")).to_have_value("v")
+    expect(editor.dialog.get_by_role("heading")).to_have_text("x" * 100 + "/end")
+
+
+def test_other_keys_follow_when_the_loaded_ones_are_deleted(open_editor, client):
+    for number in range(ROW_COUNT):
+        client.put(f"many/{number:03}", "v")
+    client.put("set-point", "8")
+    editor = open_editor()
+    expect(editor.names).to_have_count(ROW_COUNT)
+    client.delete_prefix("many/")
+    expect(editor.names).to_have_text(["set-point"])
+    expect(editor.keys).not_to_contain_text("Not all keys")

@@ -750,3 +750,10 @@ def test_the_dashboard_tries_again_after_an_error(
         assert reasons == ["The gateway cannot read them: no quorum", ""]
 
     run(cluster, scenario)
+
+
+def test_a_changed_row_that_has_no_room_is_not_shown_as_deleted():
+    table = LiveTable()
+    table.fill({b"a": {}}, has_more=False)
+    change = table.update({b"a": {}} | {b"%d" % number: {} for number in range(ROW_COUNT)})
+    assert (change["deleted"], change["dropped"]) == ([], [1])
