@@ -125,6 +125,9 @@ def _backup_to_directory(arguments: "Namespace", directory: Path, keep: int | No
         now_s=now_s,
         is_whole=_is_whole,
     )
+    # All keys may have been deleted by mistake, so the newest surplus copy with keys stays.
+    if not saved.count and (last := next(filter(_has_keys, reversed(choice.surplus)), None)):
+        choice.surplus.remove(last)
     with suppress(OSError):  # the next backup tries it again
         for unfinished in forgotten_in(directory, saved.path.stat().st_mtime):
             unfinished.unlink(missing_ok=True)
@@ -141,6 +144,14 @@ def _is_whole(path: Path) -> bool:
     try:
         with path.open("rb") as file:
             return KeyFile(file, str(path)).header is not None
+    except (OSError, RaftpiError):
+        return False
+
+
+def _has_keys(path: Path) -> bool:
+    try:
+        with path.open("rb") as file:
+            return KeyFile(file, str(path)).count > 0
     except (OSError, RaftpiError):
         return False
 

@@ -578,3 +578,11 @@ def test_boards_that_back_up_to_one_file_at_the_same_time_leave_one_file(
     monkeypatch.setattr(client, "_read_for_backup", read_before_a_faster_board)
     assert run("backup", str(path))[0] == 0
     assert (len(list(tmp_path.iterdir())), saved(path).count) == (file_count, 4)
+
+
+def test_backups_without_keys_push_out_no_copy_with_keys(client, run, tmp_path):
+    run("backup", str(tmp_path), "--keep", "1")
+    run("delete", "--prefix", "", "--allow-empty")
+    for _ in range(3):
+        assert run("backup", str(tmp_path), "--keep", "1")[0] == 0
+    assert sorted(saved(one).count for one in tmp_path.iterdir()) == [0, 4]
