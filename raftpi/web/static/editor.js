@@ -44,8 +44,11 @@ function describeExpiry({ ttl_s: ttlS, lease, endsAt }) {
 /** Say why the value in the field may not be the key's current one, or return ''. */
 function whyOutdated({ key, entry, other, isBusy }) {
   if (!key || other || isBusy) return '';
-  if (whyNotCurrent(state.keys)) return 'This is the last known value.';
   const row = [...state.keys?.rows.values() ?? []].find((one) => one.key === key);
+  if (whyNotCurrent(state.keys)) {
+    const isNewest = row?.revision >= entry.revision && !row.isDeleted;
+    return isNewest ? `The last known value is ${row.value || 'empty'}` : 'The current value is not known.';
+  }
   return row?.revision > entry.revision ? `The value has changed meanwhile: ${row.value}` : '';
 }
 
@@ -114,7 +117,8 @@ customElements.define('raft-editor', class extends PageElement {
   async write(kind) {
     const { edit } = this;
     if (edit.isBusy) return;
-    const name = edit.key ? edit.name : this.fields.key.value;
+    // The keyboard of a phone adds a space to each word that it completes.
+    const name = edit.key ? edit.name : this.fields.key.value.trim();
     const value = kind === SAVE ? this.fields.value.value.replaceAll('\n', lineEnding(edit.entry.value)) : undefined;
     Object.assign(edit, { isBusy: true, isAsking: false, result: { outcome: 'pending', text: kind.busy } });
     this.draw();
@@ -205,7 +209,7 @@ customElements.define('raft-editor', class extends PageElement {
     const lineCount = Math.min(text.split('\n', 10).length + Math.floor(text.length / 40), 10);
     return html`<form @submit=${this.submit}>
       <h2 id="edited-key" aria-label=${name ?? 'New key'}>${key ? nameView(name) : 'New key'}</h2>
-      ${key ? '' : html`<label>Key <input name="key" required ?readonly=${isBusy} @input=${() => { edit.other = null; edit.result = null; this.draw(); }}
+      ${key ? '' : html`<label>Key <input name="key" required pattern=".*\\S.*" title="The name of the key" ?readonly=${isBusy} @input=${() => { edit.other = null; edit.result = null; this.draw(); }}
         autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false"></label>`}
       <label ?hidden=${!entry}>${other ? 'Your value' : 'Value'} <textarea name="value" rows=${lineCount} class=${lineCount > 1 ? '' : 'one-line'}
         ?readonly=${readOnly || isBusy} enterkeyhint=${text.includes('\n') ? 'enter' : 'done'} @keydown=${this.pressKey} @input=${this.draw}

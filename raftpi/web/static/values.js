@@ -26,8 +26,10 @@ export function describeValue(entry) {
 /** Return the key of an entry. If it is no text, its bytes outside ASCII are written like \xff. */
 export const nameOf = ({ key, key_base64: bytes }) => key ?? atob(bytes).replace(/[^ -~]/g, (one) => `\\x${one.charCodeAt(0).toString(16).padStart(2, '0')}`);
 
-/** A name that wraps after its slashes. */
-export const nameView = (name) => html`<span class="name">${name.split(/(?<=\/)/).map((part) => html`<span>${part}</span>`)}</span>`;
+const withVisibleEnds = (name) => name.replace(/^\s+|\s+$/g, (spaces) => '␣'.repeat(spaces.length));
+
+/** A name that wraps after its slashes, and shows the spaces at its ends. */
+export const nameView = (name) => html`<span class="name">${withVisibleEnds(name).split(/(?<=\/)/).map((part) => html`<span>${part}</span>`)}</span>`;
 
 /** Whether a key press is Enter, and neither asks for a new line nor ends the input of a word. */
 export const isEnter = ({ key, shiftKey, isComposing }) => key === 'Enter' && !shiftKey && !isComposing;

@@ -110,6 +110,27 @@ def test_values_are_shown_and_saved_exactly(open_editor, client):
         editor.press("Close")
 
 
+def test_spaces_at_the_ends_of_a_key_are_shown_and_never_added(open_editor, client):
+    client.put("home/temp", "20")
+    client.put(" a b  ", "1")
+    editor = open_editor()
+    expect(editor.names).to_have_text(["␣a b␣␣", "home/temp"])
+    editor.keys.get_by_role("button", name="Add a key").click()
+    name = editor.dialog.get_by_role("textbox", name="Key")
+    name.fill(" ")
+    assert not name.evaluate("field => field.checkValidity()")
+    name.fill("home/temp ")
+    editor.field.fill("21")
+    editor.press("Save")
+    editor.expect_result("failed", "this key exists already")
+    editor.press("Replace with mine")
+    expect(editor.dialog).to_be_hidden()
+    editor.open("a b").fill("2")
+    editor.press("Save")
+    expect(editor.dialog).to_be_hidden()
+    assert {one.key: one.value for one in client.list()} == {b" a b  ": b"2", b"home/temp": b"21"}
+
+
 def test_a_save_keeps_the_ttl(open_editor, client):
     client.put("guest", "1", ttl_s=600)
     before = client.ttl("guest")
