@@ -5,12 +5,12 @@ only contains its hash.
 """
 
 import os
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import columns, print_json, print_line, print_note
-from raftpi.config.removed_file import append_removed, removed_path
+from raftpi.config.removed_file import RemovedTokens, append_removed, removed_path
 from raftpi.errors import ConfigurationError, KeyProblem, UsageError
 from raftpi.rights import rights_from
 from raftpi.transport.keys import (
@@ -30,6 +30,7 @@ from raftpi.web.tokens import ADMIN, LIMITED, READ, add_token, find_token, read_
 if TYPE_CHECKING:
     from argparse import Namespace
 
+    from raftpi.config.file import Config
     from raftpi.config.token_file import Token
     from raftpi.rights import Rights
 
@@ -248,12 +249,11 @@ def web_token(arguments: "Namespace") -> int:
         raise UsageError(f"the name {problem}, not {name!r}")
     else:
         rights_from(name, read, write)  # a wrong prefix must not end the old token
-    path, removed = (
-        (Path(arguments.file), None) if arguments.file else _configured_paths(arguments.config)
-    )
+    path, board = (Path(arguments.file), None) if arguments.file else _configured(arguments.config)
     if arguments.list:
-        _list_tokens(path, as_json=arguments.json)
+        _list_tokens(path, () if board is None else _removed_tokens(board), as_json=arguments.json)
         return 0
+    removed = None if board is None else removed_path(board.security.trusted)
     if arguments.remove:
         _remove_token(path, name, removed)
         return 0
@@ -316,7 +316,8 @@ def _note_one_board(file: str | None) -> None:
     if not file:
         print_note(
             "the new token works only on this board. For all boards, use --file "
-            "with the file that raftpi_web_tokens names in the inventory, and run `make boards`"
+            "with the file that raftpi_web_tokens names in the inventory, and run `make boards`. "
+            "Or copy this file to the other boards"
         )
 
 
@@ -330,13 +331,27 @@ def _note_commas(option: str, prefixes: Sequence[str]) -> None:
             )
 
 
-def _list_tokens(path: Path, *, as_json: bool) -> None:
+def _removed_tokens(board: "Config") -> RemovedTokens:
+    node = board.node
+    return RemovedTokens(trusted=board.security.trusted, runtime=node.runtime, data=node.data)
+
+
+def _list_tokens(path: Path, removed: Container[str], *, as_json: bool) -> None:
     tokens = read_tokens(path)
     if as_json:
-        documents = [_token_document(one.name, one.role, one.read, one.write) for one in tokens]
+        documents = [
+            _token_document(one.name, one.role, one.read, one.write)
+            | ({"removed": True} if one.sha256 in removed else {})
+            for one in tokens
+        ]
         print_json({"tokens": documents, "path": str(path)})
         return
-    rows = [[one.name, one.role, _permission(one.role, one.read, one.write)] for one in tokens]
+    rows = [
+        [one.name, "removed", "refused, because it is in the removed.txt of a board"]
+        if one.sha256 in removed
+        else [one.name, one.role, _permission(one.role, one.read, one.write)]
+        for one in tokens
+    ]
     for line in columns(rows):
         print_line(line)
     if not tokens:
@@ -362,8 +377,8 @@ def _permission(role: str, read: Sequence[str], write: Sequence[str]) -> str:
     return " and ".join(parts) or "see only the status"
 
 
-def _configured_paths(config: str) -> tuple[Path, Path | None]:
-    """Return the token file of a board, and its removed.txt if its node has keys."""
+def _configured(config: str) -> tuple[Path, "Config | None"]:
+    """Return the token file of a board, and its configuration if its node has keys."""
     from raftpi.config.file import load_config
 
     loaded = load_config(config)
@@ -373,4 +388,4 @@ def _configured_paths(config: str) -> tuple[Path, Path | None]:
             f"{config} names no token file: add "
             'tokens = "/etc/raftpi/web-tokens.toml" to [web], or use --file FILE'
         )
-    return path, None if loaded.security.keys is None else removed_path(loaded.security.trusted)
+    return path, None if loaded.security.keys is None else loaded

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from raftpi.config.removed_file import removal_digest
 from raftpi.web.tokens import read_tokens
 from tests.unit.cli.conftest import Run
 
@@ -49,6 +50,7 @@ def test_the_token_file_comes_from_the_configuration(run: Run, path: Path, tmp_p
     config.write_text(text.format(f"[web]\ntokens = '{path}'"))
     code, _, err = run("web-token", "anna", "--config", str(config))
     assert code == 0 and "only on this board" in err and "Still accepted" not in err
+    assert "Or copy this file to the other boards" in err
     assert read_tokens(path)[0].name == "anna"
     assert "only on this board" not in run("web-token", "anna", "--file", str(path))[2]
     # Without keys, the nodes tell each other nothing.
@@ -76,7 +78,7 @@ def test_a_removal_that_fails_names_the_token_in_its_last_line(run, path) -> Non
 def config(path, tmp_path):
     config = tmp_path / "raftpi.toml"
     config.write_text(
-        f"[node]\nid = 1\n[web]\ntokens = '{path}'\n"
+        f"[node]\nid = 1\nruntime = '{tmp_path}'\n[web]\ntokens = '{path}'\n"
         f"[security]\nkeys = '{tmp_path}'\ntrusted = '{tmp_path}/trusted.toml'\n"
         "[[member]]\nid = 1\nname = 'pi1'\npeer = 'tcp://127.0.0.1:1'\n"
         "client = 'tcp://127.0.0.1:2'\nstatus = 'tcp://127.0.0.1:3'\n"
@@ -102,6 +104,21 @@ def test_a_board_lists_the_tokens_that_it_removes_or_renews(run, path, config, t
     assert "Still accepted: the token guest, only on boards that have not heard" in err
     assert run("web-token", "guest", "--remove", "--config", str(config))[0] == 16
     assert (tmp_path / "removed.txt").read_text().splitlines() == hashes
+
+
+def test_the_list_of_a_board_marks_removed_tokens(run, path, config, tmp_path) -> None:
+    board = ("--config", str(config))
+    for name in ("anna", "guest", "ex"):
+        run("web-token", name, *board)
+    earlier, ex = path.read_text(), read_tokens(path)[2]
+    run("web-token", "guest", "--remove", *board)
+    path.write_text(earlier)
+    (tmp_path / "heard-removals").write_text(f"2 own {removal_digest(ex.sha256)}\n")
+    lines = run("web-token", "--list", *board)[1].splitlines()
+    assert [line.split()[1] for line in lines] == ["read", "removed", "removed"]
+    (tmp_path / "removed.txt").write_text("")
+    tokens = json.loads(run("web-token", "--list", "--json", *board)[1])["tokens"]
+    assert [one["name"] for one in tokens if one.get("removed")] == ["ex"]
 
 
 def test_an_invalid_user_name_is_a_usage_error(run: Run, path: Path) -> None:
