@@ -6,7 +6,7 @@ nodes tell each other their lists (daemon/removals.py), and store what they hear
 
 import re
 from _blake2 import blake2s  # `hashlib` would load OpenSSL, which takes 4 MB in the daemon
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -119,7 +119,8 @@ def read_heard(*paths: Path) -> frozenset[Heard]:
 class RemovedTokens:
     """For the gateway: the hashes that are in removed.txt, or of which the daemon has heard.
 
-    They are those of the last `refresh`, so that a request need not look at four files.
+    They are those of the last `refresh`, so that a request need not look at four files. While the
+    daemon is down, the answers of the other nodes count too (web/peer_removals.py).
     """
 
     def __init__(self, *, trusted: Path, runtime: Path, data: Path) -> None:
@@ -128,6 +129,7 @@ class RemovedTokens:
         # The first is the newest, because the daemon can write it with a full disk too.
         self._paths = (runtime / HEARD_NAME, data / HEARD_NAME, BOARD_HEARD)
         self._changes = FileChanges(*self._paths)
+        self._answers: dict[int, frozenset[str]] = {}
         self._heard = self._read_heard()
 
     def refresh(self) -> None:
@@ -136,12 +138,32 @@ class RemovedTokens:
         if self._changes.take():
             self._heard = self._read_heard()
 
+    def use_answer(self, node_id: int, digests: frozenset[str]) -> None:
+        """Take what a node has told the gateway in place of what it has told the daemon."""
+        if digests == self._heard.get(node_id, frozenset()):
+            self._answers.pop(node_id, None)
+        else:
+            self._answers[node_id] = digests
+
+    def answered_ids(self) -> set[int]:
+        """Return the nodes whose last answer differed from what the daemon had heard."""
+        return set(self._answers)
+
+    def keep_answers(self, node_ids: Container[int]) -> None:
+        """Forget the answers of all other nodes."""
+        self._answers = {i: answer for i, answer in self._answers.items() if i in node_ids}
+
     def __contains__(self, token_hash: object) -> bool:
         digest = removal_digest(str(token_hash))
-        return digest in self._heard or digest in (self._own.digests or ())
+        lists = [self._own.digests or (), *(self._heard | self._answers).values()]
+        return any(digest in digests for digests in lists)
 
-    def _read_heard(self) -> set[str]:
-        return {one.digest for one in read_heard(*self._paths)}
+    def _read_heard(self) -> dict[int, frozenset[str]]:
+        heard = read_heard(*self._paths)
+        return {
+            sender: frozenset(one.digest for one in heard if one.sender == sender)
+            for sender in {one.sender for one in heard}
+        }
 
 
 def _read_lines(path: Path) -> list[str]:

@@ -3,7 +3,7 @@
 `raftpi.node.request_handler` has all others.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from raftpi.config.file import Config
@@ -22,6 +22,7 @@ from raftpi.transport.client_protocol import (
     FaultRequest,
     IdentifyRequest,
     RejectedReply,
+    RemovalsRequest,
     Reply,
     Request,
     TrustRequest,
@@ -72,6 +73,8 @@ class ClientRequestHandler(RequestHandler):
         self.timeline = Timeline(node)
         # The text of trusted.toml, or "" in a cluster without keys.
         self.trusted_text = ""
+        # See `Removals.told_digests`.
+        self.removals: Callable[[], Sequence[str] | None] = tuple
 
     def _configured_members(self) -> tuple[tuple[int, str, str, str], ...]:
         return tuple((m.id, m.name, m.client, m.status) for m in self.config.members)
@@ -94,6 +97,8 @@ class ClientRequestHandler(RequestHandler):
             self._reply(caller, success_reply(request))
         elif isinstance(request, TrustRequest):
             self._reply(caller, self._trusted(request))
+        elif isinstance(request, RemovalsRequest):
+            self._reply(caller, self._removed(request))
         elif isinstance(request, FaultRequest | CrashRequest):
             self._reply(caller, self._inject_fault(request, role, now_us))
         else:
@@ -103,6 +108,13 @@ class ClientRequestHandler(RequestHandler):
         if not self.trusted_text:
             return RejectedReply(request_id=request.request_id, reason="this node has no keys")
         return success_reply(request, self.trusted_text.encode())
+
+    def _removed(self, request: RemovalsRequest) -> Reply:
+        digests = self.removals()
+        if digests is None:
+            reason = "this node cannot read its removed.txt"
+            return RejectedReply(request_id=request.request_id, reason=reason)
+        return success_reply(request, " ".join(digests).encode())
 
     def _inject_fault(
         self, request: FaultRequest | CrashRequest, role: CallerRole, now_us: int

@@ -51,6 +51,7 @@ class Removals:
         self._store_due_us = 0
         self._told: set[int] = set()
         self._frame = b""
+        self._told_digests: list[str] | None = None
         self._problem = ""
         self._unwritable: set[Path] = set()
         self._named: set[str] = set()
@@ -60,6 +61,10 @@ class Removals:
     def access(self) -> dict[str, str]:
         """Return the entry for `NodeStatus.access`, if there is one."""
         return {REMOVALS: INVALID} if self._own.problem else {}
+
+    def told_digests(self) -> list[str] | None:
+        """Return the digests in this node's notice, or None if it has no notice."""
+        return self._told_digests
 
     def received(self, sender: int, notice: RemovalNotice) -> None:
         """Replace what this node has told before."""
@@ -124,6 +129,7 @@ class Removals:
         if own is None:
             return  # an empty list would give access back on the other nodes
         heard = sorted({one.digest for one in self._heard if one.is_own} - own)[:LIMIT_COUNT]
+        self._told_digests = [*own, *heard]
         notice = RemovalNotice(
             node_id=self._node_id, own=" ".join(sorted(own)), heard=" ".join(heard)
         )

@@ -92,8 +92,8 @@ class AccessControl:
         """
         self._app, self._journal, self._sleep = app, journal, sleep
         self._body_bytes = config.cluster.key_bytes + config.cluster.value_bytes + MORE_BODY_BYTES
-        self._removed = _open_removed(config)
-        self._tokens = _open_tokens(config, journal, self._removed or ())
+        self.removed = _open_removed(config)
+        self._tokens = _open_tokens(config, journal, self.removed or ())
         self._origins = {origin.encode() for origin in config.web.origins}
         self._requests = RateLimiter(per_s=REQUESTS_PER_S, burst_count=REQUEST_BURST_COUNT)
         self._lines = RateLimiter(per_s=LINES_PER_S, burst_count=LINE_BURST_COUNT)
@@ -184,8 +184,8 @@ class AccessControl:
         while self._tokens is not None:
             await asyncio.sleep(TOKEN_FILE_S)
             self._tokens.refresh()
-            if self._removed is not None:
-                self._removed.refresh()
+            if self.removed is not None:
+                self.removed.refresh()
 
     def _is_anonymous(self, headers: Mapping[bytes, bytes]) -> bool:
         return self._tokens is not None and not token_in_headers(headers)

@@ -1,10 +1,16 @@
 """Real daemons: a key and a token that are removed on some boards stop working on all."""
 
+import subprocess
+import sys
+from http.client import HTTPConnection
+
 import pytest
 
 from raftpi.client import Client
 from raftpi.config.removed_file import RemovedTokens
 from raftpi.errors import RaftpiError, Timeout, Unavailable
+from raftpi.transport.keys import write_key
+from raftpi.web.tokens import add_token, find_token
 from tests.integration.cluster.guarded import GuardedCluster
 from tests.support.waiting import wait_until
 
@@ -86,3 +92,49 @@ def test_an_open_watch_ends(guarded):
             anna.put("door", "2")
             with pytest.raises(RaftpiError, match="the key bob"):
                 next(watch)
+
+
+@pytest.fixture
+def gateway(guarded):
+    """Run the gateway of pi3. Yield a function that returns the status of a user's write."""
+    home, port = guarded.home(3), guarded.base_port + 5  # of a node that is not there
+    tokens, config = home / "tokens.toml", home / "raftpi.toml"
+    secrets = {name: add_token(tokens, name, "admin") for name in ("owner", "ex")}
+    write_key(home / "client.key", guarded.clients["anna"])
+    web = f'[web]\nlisten = "127.0.0.1:{port}"\ntokens = "{tokens}"\n'
+    (home / "web.toml").write_text(config.read_text() + web)
+    command = [sys.executable, "-m", "raftpi", "web", "--config", str(home / "web.toml")]
+
+    def put_as(name):
+        connection = HTTPConnection("127.0.0.1", port, timeout=20)
+        try:
+            connection.request("PUT", "/v1/kv/k", "v", {"Authorization": f"Bearer {secrets[name]}"})
+            return connection.getresponse().status
+        except ConnectionRefusedError:
+            return None
+        finally:
+            connection.close()
+
+    with subprocess.Popen(command) as process:
+        yield put_as
+        process.kill()
+
+
+def test_a_gateway_without_its_daemon_learns_from_the_other_nodes(guarded, gateway):
+    def wait_for_ex(status):
+        wait_until(lambda: gateway("ex") == status, f"ex gets {status}", 60)
+        wait_until(lambda: gateway("owner") == 200, "the owner can write", 60)
+
+    removed = guarded.home(1) / "removed.txt"
+    ex = find_token(guarded.home(3) / "tokens.toml", "ex").sha256
+    wait_for_ex(200)
+    guarded.end(3)
+    removed.write_text(ex)
+    wait_for_ex(401)
+
+    guarded.start([3])
+    wait_until(lambda: (guarded.home(3) / "run/heard-removals").exists(), "pi3 has heard", 60)
+    assert gateway("ex") == 401
+    guarded.end(3)
+    removed.unlink()
+    wait_for_ex(200)
