@@ -33,7 +33,7 @@ Pair = Sequence[float]
 
 @contextmanager
 def program_on_follower(boards: Raftpi, tree: Path) -> Iterator[subprocess.Popen[str]]:
-    """Run `bench.timed_calls` with the library of this tree."""
+    """Run our `bench.timed_calls` with the library of `tree`, whose own copy may lack calls."""
     node = boards.followers[0]
     config = load_config(boards.directory / f"pi{node}" / "raftpi.toml")
     [endpoint] = [member.client for member in config.members if member.id == node]
@@ -42,8 +42,8 @@ def program_on_follower(boards: Raftpi, tree: Path) -> Iterator[subprocess.Popen
         [
             *prefix,
             sys.executable,
-            "-m",
-            "bench.timed_calls",
+            "-P",
+            OWN_TREE / "bench" / "timed_calls.py",
             endpoint,
             boards.directory / "client.key",
         ],

@@ -6,18 +6,32 @@ Both install the same virtual boards in turn. sudo needs a password, and SSH is 
 """
 
 import statistics
+import subprocess
 import tempfile
 import time
 from pathlib import Path
 
+from tests import ROOT
 from tests.deployment.boards.bench import cgroups, layout
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.household import BOARDS, MAKE_BOARDS, new_household
 from tests.deployment.boards.laptop import Laptop
-from tests.deployment.boards.second_week import check_out
+from tests.deployment.boards.second_week import COMMIT
 from tests.integration.compatibility.versions import RELEASES
 
 RUN_COUNT = 3
+
+
+def check_out(laptop: Laptop, commit: str) -> None:
+    """Let the clone have an earlier release, and `git pull` bring today's code."""
+    archive = ["git", "archive", commit]
+    (laptop.home / "old.tar").write_bytes(subprocess.check_output(archive, cwd=ROOT))
+    laptop.run(
+        "today=$(git write-tree); git rm -qrf .\n"
+        f"tar xf ~/old.tar; git add -A; {COMMIT}; git branch old\n"
+        f"git read-tree --reset -u $today; {COMMIT}; git branch -m today\n"
+        "git checkout -q old; git branch -u today"
+    )
 
 
 def board_cpu_s() -> float:
