@@ -183,7 +183,10 @@ def test_runs_can_be_repeated_also_in_a_world_writable_clone(laptop: Laptop) -> 
     inventory.write_text(text.replace("raftpi_timing", "raftpi_timming"))
     assert "raftpi_timming" in laptop.run("make boards", fails=True)
     inventory.write_text(text.replace(f"[{USER}]", "[bert]"))
-    assert "bert" in laptop.run("make boards", fails=True)
+    printed = " ".join(laptop.run("make boards YES=1", fails=True).split())
+    assert "has no account for bert" in printed
+    assert f"Still accepted: the user {USER} (group raftpi)" in printed
+    assert "raftpi" in Board(11).run("id", "-nG", USER).split()
     assert Board(11).attempt("id", "bert").returncode != 0
     inventory.unlink()
     laptop.answer(MAKE_BOARDS, "y")

@@ -25,6 +25,7 @@ from tests.integration.compatibility.stored import (
     verdict,
 )
 from tests.integration.compatibility.user import FAR, PATIENCE_S, as_json, command, same, soon
+from tests.support.calendars import just_due
 from tests.support.programs import need
 
 pytestmark = pytest.mark.slow
@@ -78,9 +79,10 @@ def check_problems(client: Client) -> None:
 
 
 def check_jobs(client: Client) -> None:
-    same(runs("lights", "03:00"), False)
+    due = just_due()  # the job has never run, so it would wait for any later time
+    same(runs("lights", due), False)
     command("one-board", "start", "lights")
-    same(runs("lights", "03:00"), True)
+    same(runs("lights", due), True)
     # As if the stored attempts were eleven minutes ago: pi1 is among `earlier_boards`.
     began_s = int(time.time()) - 660
     client.update("one-board/retry", lambda old: json.dumps(old.json() | {"began_s": began_s}))
