@@ -293,7 +293,7 @@ class DrillRun:
                 try:
                     await self.client.chaos(order.node, duration_ms=0)
                 except RaftpiError as error:
-                    text = f"the fault of board {order.node} was not removed; it ends by itself"
+                    text = f"the fault of board {order.node} was not removed; it ends automatically"
                     self._add_event(f"✗ {text}: {error}")
 
     # --- the result ---------------------------------------------------------------------------

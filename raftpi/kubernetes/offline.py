@@ -41,7 +41,7 @@ def record(
                 if not has_said:
                     say(
                         f"the new cluster is not recorded, and does not start: {error}. This "
-                        "command goes on trying. While it runs, you can also record it: "
+                        "command keeps trying. While it runs, you can also record it: "
                         f"`{record_command(names, cluster_id)}`"
                     )
             has_said = True

@@ -285,7 +285,7 @@ class DiskSpaceMonitor:
             return ""
         return (
             f"disk full: {shortage.text}. {shortage.free_bytes} bytes are free, "
-            f"{shortage.wanted_bytes} are needed; the node then continues by itself"
+            f"{shortage.wanted_bytes} are needed; the node then continues automatically"
         )
 
 

@@ -268,7 +268,7 @@ def disk_full(shortage: OutOfSpace) -> NodeEvent:
         text=(
             f"the disk is full: {shortage.text}. {shortage.free_bytes} bytes are free, "
             f"{shortage.wanted_bytes} are needed. Until there is enough space, this node accepts "
-            "no log entries, and leads only if no other node can. Then it continues by itself"
+            "no log entries, and leads only if no other node can. Then it continues automatically"
         ),
         severity="error",
         fields={

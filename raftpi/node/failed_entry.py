@@ -21,5 +21,5 @@ class EntryFailed(RuntimeError):
             which = f"one of the log entries {first_index} to {last_index}"
         super().__init__(
             f"{which} cannot be applied. If that happens at every start, install a later release, "
-            f"or go on from the state before it: `raftpi recover {BEFORE_FAILED_ENTRY}`"
+            f"or continue from the state before it: `raftpi recover {BEFORE_FAILED_ENTRY}`"
         )

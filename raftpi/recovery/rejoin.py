@@ -56,7 +56,7 @@ def check_set_aside(
     That may change when they have elected a leader.
     """
     leader = leader_with_quorum(statuses)
-    start = "Its daemon starts by itself" if target.is_in_pod else ""
+    start = "Its daemon starts automatically" if target.is_in_pod else ""
     if is_forced:
         # After `raftpi recover`, `raftpi rejoin --force` must be run on all other boards. On this
         # one it would remove the only copy of the data.

@@ -41,8 +41,8 @@ def check_no_new_cluster(
             check_is_lost(path, error)  # no daemon starts with a damaged directory
     if names and target.is_in_pod:
         raise Refused(
-            f"{names[0]} has a new cluster already, which {target.name} joins by itself. Nothing "
-            f"was changed. To replace that cluster, {override} and run this in {names[0]}"
+            f"{names[0]} has a new cluster already, which {target.name} joins automatically. "
+            f"Nothing was changed. To replace that cluster, {override} and run this in {names[0]}"
         )
     if names:
         raise Refused(

@@ -154,7 +154,7 @@ ENDPOINTS = (
         path="/v1/drills/current",
         handler=end,
         outlives_client=True,
-        summary="End the running drill at once",
+        summary="End the running drill immediately",
         response=_STATE,
         errors=(400, 404, 409),
     ),

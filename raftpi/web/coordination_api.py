@@ -224,7 +224,7 @@ ENDPOINTS = (
         path="/v1/transaction",
         handler=transaction,
         allows_limited=True,
-        summary="Run several operations at once if all conditions hold, or else none",
+        summary="Run several operations atomically if all conditions hold, or else none",
         parameters=(*TTL_PARAMETERS, LEASE_PARAMETER),
         body=_TRANSACTION,
         needs_body=True,
@@ -236,7 +236,7 @@ ENDPOINTS = (
         path="/v1/leases",
         handler=grant,
         allows_limited=True,
-        summary="Grant a lease, which ends if it is not renewed within its time to live",
+        summary="Grant a lease, which ends if it is not renewed within its TTL",
         parameters=TTL_PARAMETERS,
         body=object_schema({"ttl_s": TTL_S}),
         response=_GRANTED,
@@ -258,8 +258,8 @@ ENDPOINTS = (
         handler=end,
         outlives_client=True,
         allows_limited=True,
-        summary="End your own lease at once, with its keys and locks. If it is another program's, "
-        "a lock can have two holders: use POST /v1/leases/{lease}/expire for that",
+        summary="End your own lease immediately, with its keys and locks. If it is another "
+        "program's, a lock can have two holders: use POST /v1/leases/{lease}/expire for that",
         response=CHANGED,
         errors=(400, 404, 504),
     ),

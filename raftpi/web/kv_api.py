@@ -130,7 +130,7 @@ class Precondition:
     async def write_with_expiry(
         self, request: Request, operation: Put, expiry: Transaction
     ) -> Document:
-        """Do the same as `write` with the time to live or lease of `expiry`. Return the outcome."""
+        """Do the same as `write` with the TTL or lease of `expiry`. Return the outcome."""
         client = client_of(request)
         client.check(operation)
         conditions: tuple[RevisionIs, ...] = ()
@@ -146,7 +146,7 @@ class Precondition:
         raise Problem(503, "other clients change this key all the time", "failed")
 
     async def write_keeping_lease(self, request: Request, operation: Put) -> Document:
-        """Do the same as `write`, but the key keeps its lease or time to live, if it has any."""
+        """Do the same as `write`, but the key keeps its lease or TTL, if it has any."""
         client, key = client_of(request), operation.key
         client.check(operation)
         for _ in range(ATTEMPT_COUNT):
@@ -268,7 +268,7 @@ async def read(request: Request) -> Response:
 
 @calls_cluster
 async def ttl(request: Request) -> Response:
-    """Return the time to live of a key, what is left of it, and its lease."""
+    """Return the TTL of a key, what is left of it, and its lease."""
     key = key_of(request)
     found = await read_result(client_of(request).ttl(key))
     if found is None:
@@ -454,7 +454,7 @@ WAITING: tuple[Schema, ...] = (
         "name": "after",
         "schema": REVISION,
         "description": "answer only after a change behind this revision; "
-        "0, or one that the cluster has not reached: at once",
+        "0, or one that the cluster has not reached: immediately",
     },
     {
         "in": "query",
@@ -560,7 +560,7 @@ ENDPOINTS = (
         path="/v1/ttl/{key}",
         handler=ttl,
         allows_limited=True,
-        summary="The time to live of a key and what is left of it; null if the key does not expire",
+        summary="The TTL of a key and what is left of it; null if the key does not expire",
         response=object_schema(
             {"key_base64": TEXT},
             key=nullable(TEXT),

@@ -120,7 +120,7 @@ def add_bounds(parser: Parser) -> None:
         default=[],
         type=seconds,
         metavar="SECONDS",
-        help="the longest time to live with which programs take locks; none is granted for so long",
+        help="the longest TTL with which programs take locks; none is granted for so long",
     )
 
 

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 STANDARD = "-"  # standard input or output instead of a file
 # How often all keys are read once more if too much was written meanwhile.
 AGAIN_COUNT = 3
-# Nodes of this release do not tell which keys have a time to live.
+# Nodes of this release do not tell which keys have a TTL.
 RELEASE_WITHOUT_TTLS = "0.9.0"
 
 
@@ -352,8 +352,8 @@ def _read_all(arguments: "Namespace", keys: KeySpool) -> BackupHeader:
         statuses += [one for one in client.status() if one.cluster_id == statuses[0].cluster_id]
     if keys.left_out and old:
         print_note(
-            f"keys with a time to live or a lease are left out: {len(keys.left_out)}. To save "
-            f"those with a time to live, upgrade {join_names(old)}"
+            f"keys with a TTL or a lease are left out: {len(keys.left_out)}. To save "
+            f"those with a TTL, upgrade {join_names(old)}"
         )
     elif keys.left_out:
         print_note(left_out_note(len(keys.left_out)))
@@ -466,8 +466,8 @@ def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
 def _note_left_out(key_count: int) -> None:
     if key_count:
         print_note(
-            f"keys with a time to live or a lease are left out: {key_count}. "
-            "`raftpi backup` saves those with a time to live"
+            f"keys with a TTL or a lease are left out: {key_count}. "
+            "`raftpi backup` saves those with a TTL"
         )
 
 

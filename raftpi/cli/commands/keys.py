@@ -91,7 +91,7 @@ def switch(arguments: "Namespace") -> int:
     if changed:
         which = "the old key again" if arguments.back else "the new key"
         print_note(
-            f"{path} has {which}; clients use it at once, "
+            f"{path} has {which}; clients use it immediately, "
             "and a node after: sudo systemctl restart raftpi"
         )
     else:

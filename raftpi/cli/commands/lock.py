@@ -21,9 +21,9 @@ if TYPE_CHECKING:
 
     from raftpi.client import Client, Lock
 
-# Parts of the time to live. SIGKILL is sent this long before the lock can be lost, and SIGTERM
+# Parts of the TTL. SIGKILL is sent this long before the lock can be lost, and SIGTERM
 # STOP_PERCENT earlier. A lease is renewed when a third of its time is over. What then remains is
-# enough to find a new leader, also with the shortest time to live.
+# enough to find a new leader, also with the shortest TTL.
 RESERVE_PERCENT, STOP_PERCENT = 5, 20
 # As `env` and shells do.
 NOT_FOUND = 127
@@ -268,7 +268,7 @@ def _free(arguments: "Namespace") -> int:
     if arguments.json:
         print_json({"lease": lease, "left_s": left_s})
     else:
-        left = "its time to live" if left_s is None else shown_duration(int(left_s * 1_000_000))
+        left = "its TTL" if left_s is None else shown_duration(int(left_s * 1_000_000))
         print_line(
             f"the lock {shown(name)} cannot be renewed any more, and passes on within {left}"
         )

@@ -80,7 +80,7 @@ def _leave_to_supervisor(arguments: "Namespace", target: Target, kept: str) -> i
     if arguments.json:
         print_json({"id": target.node_id, "name": target.name, "set_aside": kept or None})
     else:
-        print_line(f"{target.name} joins by itself: see `raftpi status`")
+        print_line(f"{target.name} joins automatically: see `raftpi status`")
     return 0
 
 

@@ -66,7 +66,7 @@ const drillView = (drill, rogue, end, chooseAnother) => html`
       ${drill.drill === 'rogue' && rogue ? rogueView(rogue) : ''}
       <p><b>${formatCount(drill.acknowledged_count)}</b> writes confirmed, ${drill.failed_count} failed, ${drill.unknown_count} unknown</p>
       ${drill.can_end ? html`<button @click=${end} ?disabled=${state.isDisconnected} aria-describedby="help-end">End it now</button>
-      ${help('end', 'Removes the fault at once. The result covers the time until then.')}` : html`<p>Killed nodes stay down until the time is over.</p>`}`}
+      ${help('end', 'Removes the fault immediately. The result covers the time until then.')}` : html`<p>Killed nodes stay down until the time is over.</p>`}`}
   </div>`;
 
 customElements.define('raft-drills', class extends PageElement {
@@ -155,10 +155,10 @@ customElements.define('raft-drills', class extends PageElement {
       <p id="about">${this.selected.help}</p>
       ${this.nodeFields()}
       <p class="row"><label>For <input type="number" name="duration" min="1" max="60" value="5" aria-describedby="help-duration"> seconds</label>
-      ${help('duration', 'At most 60. The fault ends by itself, even if you close this page.')}
+      ${help('duration', 'At most 60. The fault ends automatically, even if you close this page.')}
       ${this.selected.takes.includes('watchdog') ? html`
         <label><input type="checkbox" name="watchdog" checked aria-describedby="help-watchdog"> Restart killed nodes</label>
-        ${help('watchdog', 'On: a killed node is restarted at once, as systemd does it. Off: it stays down until the time is over.')}` : ''}</p>
+        ${help('watchdog', 'On: a killed node is restarted immediately, as systemd does it. Off: it stays down until the time is over.')}` : ''}</p>
       <button class="primary" aria-describedby="help-begin">Inject fault</button>
       ${help('begin', 'Meanwhile, some clients write and read. At the end, every answer that they got is checked.')}
     </fieldset></form>`;

@@ -27,7 +27,7 @@ NOTE_VERDICTS = """() => {
 }"""
 DISK_FULL = (
     "disk full: the file system of /var/lib/raftpi/a-directory-with-a-long-name/data has no free "
-    "space. 0 bytes are free, 1048576 are needed; the node then continues by itself"
+    "space. 0 bytes are free, 1048576 are needed; the node then continues automatically"
 )
 
 

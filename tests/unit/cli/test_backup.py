@@ -246,7 +246,7 @@ def test_export_says_how_many_keys_it_leaves_out(client, run, options):
     client.leased = {b"a", b"room/1", b"room/2"}
     code, out, err = run("export", "room/", *options)
     assert (code, out) == (0, "")
-    assert "keys with a time to live or a lease are left out: 2. `raftpi backup`" in err
+    assert "keys with a TTL or a lease are left out: 2. `raftpi backup`" in err
     assert "left out" not in run("export", "z", *options)[2]
 
 

@@ -59,7 +59,7 @@ def test_a_transaction_takes_text_and_a_time_to_live(cluster: FakeCluster, clien
 
 def test_a_wrong_time_to_live_changes_nothing(cluster: FakeCluster, client: Client) -> None:
     for ttl_s in (0, -1, 1e300, float("nan"), "10"):
-        with pytest.raises(UsageError, match="time to live"):
+        with pytest.raises(UsageError, match="TTL"):
             client.transaction([Put("k", "v")], ttl_s=ttl_s)
     with pytest.raises(UsageError, match="not both"):
         client.transaction([Put("k", "v")], ttl_s=10, lease=5)

@@ -132,9 +132,9 @@ def test_a_transaction_is_read_from_json() -> None:
         ({"conditions": [{"lock": "a", "token": True}]}, "token must be a whole number"),
         ({"conditions": [{"lock": "a\ud800", "token": 1}]}, "lock: .*surrogates not allowed"),
         ({"lease": "a"}, "lease must be a whole number"),
-        ({"ttl_s": 0}, "time to live must be a number of seconds above 0"),
-        ({"ttl_s": float("nan")}, "time to live"),
-        ({"ttl_s": 10**400}, "time to live can be at most 365 days"),
+        ({"ttl_s": 0}, "TTL must be a number of seconds above 0"),
+        ({"ttl_s": float("nan")}, "TTL"),
+        ({"ttl_s": 10**400}, "TTL can be at most 365 days"),
     ],
 )
 def test_a_wrong_part_of_a_transaction_is_named(document: Document, problem: str) -> None:
