@@ -18,6 +18,7 @@ from raftpi.web.endpoint import (
     ApiOperation,
     JsonResponse,
     Problem,
+    body_schema,
     gateway_of,
     json_object,
     list_of,
@@ -109,7 +110,7 @@ _STATE = object_schema(
     can_end=BOOLEAN,
 )
 _NODES = list_of({"type": "integer", "minimum": 1})
-_PLAN = object_schema(
+_PLAN = body_schema(
     {
         "nodes": _NODES,
         "sides": list_of(_NODES),
@@ -119,7 +120,6 @@ _PLAN = object_schema(
     },
     drill={"enum": [kind.name for kind in CATALOGUE]},
 )
-_PLAN["additionalProperties"] = False
 
 ENDPOINTS = (
     ApiOperation(

@@ -38,6 +38,7 @@ from raftpi.web.endpoint import (
     ApiOperation,
     JsonResponse,
     Problem,
+    body_schema,
     calls_cluster,
     client_of,
     json_object,
@@ -189,10 +190,14 @@ _OPERATIONS = [
     {
         **data_schema(["prefix"], op={"const": "del"}, allow_empty=_ALLOW_EMPTY),
         "required": ["op"],
+        "anyOf": [
+            {"properties": {"prefix": {"minLength": 1}, "prefix_base64": {"minLength": 4}}},
+            {"properties": {"allow_empty": {"const": True}}, "required": ["allow_empty"]},
+        ],
     },
 ]
 _TRANSACTION = {
-    **object_schema(
+    **body_schema(
         {
             "conditions": {**list_of({"anyOf": _CONDITIONS}), "maxItems": TRANSACTION_COUNT},
             "operations": {**list_of({"anyOf": _OPERATIONS}), "maxItems": TRANSACTION_COUNT},
@@ -200,7 +205,6 @@ _TRANSACTION = {
             "ttl_s": TTL_S,
         }
     ),
-    "additionalProperties": False,
     "not": {"required": ["lease", "ttl_s"]},
 }
 _LOCK_STATE = object_schema(
@@ -238,7 +242,7 @@ ENDPOINTS = (
         allows_limited=True,
         summary="Grant a lease, which ends if it is not renewed within its TTL",
         parameters=TTL_PARAMETERS,
-        body=object_schema({"ttl_s": TTL_S}),
+        body=body_schema({"ttl_s": TTL_S}),
         response=_GRANTED,
         errors=(400, 504),
     ),

@@ -49,6 +49,7 @@ from raftpi.web.endpoint import (
     Problem,
     Schema,
     body_of,
+    body_schema,
     calls_cluster,
     client_of,
     flag_in_query,
@@ -497,8 +498,8 @@ ENDPOINTS = (
         summary="Run a command, as text (SET key value, GET key, DEL key, CAS key old new, LIST "
         "prefix) or as a JSON object",
         body={
-            **object_schema({"command": {"type": "string", "pattern": _TEXT_COMMAND}}),
-            "anyOf": [{"required": ["command"]}, *SCHEMAS],
+            "type": "object",
+            "anyOf": [body_schema(command={**TEXT, "pattern": _TEXT_COMMAND}), *SCHEMAS],
         },
         response={"anyOf": [_COMMITTED, _ENTRY, _PAGE]},
         errors=(400, 404, 504),
