@@ -1,6 +1,8 @@
 """`raftpi recover`: a cluster that has lost its majority continues from one node."""
 
 import shutil
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -98,7 +100,9 @@ def test_an_operator_ends_the_pause_that_another_directory_has_made_long(
     three.start_node(1)
     with Client(three.endpoints(), timeout_s=20) as client:
         assert 25 * 3600 < client.lock_pause_s() < 26 * 3600
-        assert main(["lock", "--dir", str(three.directory), "--wait", "0", "job", "true"]) == 4
+        # The command forks, which is not safe in this process with its threads.
+        words = ["lock", "--dir", str(three.directory), "--wait", "0", "job", "true"]
+        assert subprocess.call([sys.executable, "-m", "raftpi", *words]) == 4
         assert "no lock is granted for another 25.3 h" in capfd.readouterr().err
         with ThreadPoolExecutor() as pool:
             lock = client.lock("job", wait_s=20)

@@ -13,6 +13,7 @@ TRIXIE = (
     *("pyzmq==26.4.0", "msgpack==1.0.3", "gpiozero==1.6.2"),
     *("starlette==0.46.1", "uvicorn==0.32.0", "prometheus-client==0.21.1"),
 )
+LATEST = ("pyzmq", "msgpack", "gpiozero", "starlette", "uvicorn", "prometheus-client")
 BOARDS = ((3, 11), (3, 13))
 
 
@@ -49,6 +50,6 @@ def is_version(python: Path, version: tuple[int, int]) -> bool:
         return False
 
 
-def packages_of_debian(name: str) -> tuple[str, ...]:
-    """Return the package versions of the Debian release with this Python version or a newer one."""
-    return BOOKWORM if name == "3.11" else TRIXIE
+def packages_for(name: str) -> tuple[str, ...]:
+    """Return the packages of the Debian release with this Python version, or else the latest."""
+    return {"3.11": BOOKWORM, "3.13": TRIXIE}.get(name, LATEST)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.project.wheel.built import ROOT, files_of, pip, run
-from tests.project.wheel.interpreters import find_interpreters, packages_of_debian
+from tests.project.wheel.interpreters import find_interpreters, packages_for
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +31,7 @@ def programs(
     # There is no wheel of msgpack 1.0.3 for these versions. Without its C module, it needs no
     # compiler.
     run(
-        [python, "-m", "pip", "-q", "install", *packages_of_debian(request.param), wheel],
+        [python, "-m", "pip", "-q", "install", *packages_for(request.param), wheel],
         env={**os.environ, "MSGPACK_PUREPYTHON": "1"},
     )
     pip("-q", "check", python=python)

@@ -8,7 +8,6 @@ import select
 import signal
 import subprocess
 import sys
-import threading
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -190,10 +189,15 @@ class Terminal:
 
     def __init__(self, home: Path) -> None:
         self.seen = b""
-        self.pid, self.master = pty.fork()
-        if self.pid == 0:
-            os.environ.update(environment(home), COLUMNS="80", LINES="24")
-            os.execv(DEMO[0], DEMO)
+        self.master, inner = pty.openpty()
+        self.process = subprocess.Popen(
+            ["setsid", "--ctty", *DEMO],
+            stdin=inner,
+            stdout=inner,
+            stderr=inner,
+            env={**os.environ, **environment(home), "COLUMNS": "80", "LINES": "24"},
+        )
+        os.close(inner)
         os.set_blocking(self.master, False)
 
     def press(self, keys: str) -> None:
@@ -210,14 +214,12 @@ class Terminal:
     def end(self, limit_s: float = 20.0) -> int:
         """Read until the demo has ended, and return its exit code."""
         deadline_s = time.monotonic() + limit_s
-        while True:
-            pid, status = os.waitpid(self.pid, os.WNOHANG)
-            if pid:
-                return os.waitstatus_to_exitcode(status)
+        while self.process.poll() is None:
             assert time.monotonic() < deadline_s, "the demo does not end"
             if select.select([self.master], [], [], 0.05)[0]:
                 with contextlib.suppress(OSError):  # EIO: the demo has closed its side
                     os.read(self.master, 65536)
+        return self.process.returncode
 
 
 @pytest.fixture
@@ -225,10 +227,8 @@ def terminal(home: Path) -> Iterator[Terminal]:
     """Yield a running demo. If a test fails, it would otherwise slow down all later ones."""
     terminal = Terminal(home)
     yield terminal
-    with contextlib.suppress(ChildProcessError):  # the test has seen its end
-        if os.waitpid(terminal.pid, os.WNOHANG) == (0, 0):
-            os.kill(terminal.pid, signal.SIGKILL)
-            os.waitpid(terminal.pid, 0)
+    terminal.process.kill()
+    terminal.process.wait()
 
 
 @pytest.mark.parametrize("keys", ["q", "\x03", "/abc\x03"])
@@ -245,7 +245,4 @@ def test_on_a_terminal_q_and_control_c_end_the_demo(terminal: Terminal, keys: st
 def test_the_demo_ends_if_its_terminal_is_closed(terminal: Terminal) -> None:
     terminal.until("leads term")
     os.close(terminal.master)
-    deadline_s = time.monotonic() + 20
-    while os.waitpid(terminal.pid, os.WNOHANG) == (0, 0):
-        assert time.monotonic() < deadline_s, "the demo does not end"
-        threading.Event().wait(0.05)
+    wait_until(lambda: terminal.process.poll() is not None, "the demo ends", 20)
