@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection, HTTPResponse
@@ -148,10 +147,11 @@ def test_sixty_uploads_at_the_same_time_need_little_memory(gateway: Gateway) -> 
         return gateway.ask(f"/v1/kv/upload/{number}", "PUT", value)[0]
 
     with ThreadPoolExecutor(UPLOAD_COUNT) as threads:
-        statuses = Counter(threads.map(upload, range(UPLOAD_COUNT)))
-    assert statuses[200] > 0
+        statuses = list(threads.map(upload, range(UPLOAD_COUNT)))
+    assert 200 in statuses
     # On a slow machine, some may have to be sent again.
-    assert set(statuses) <= {200, 503, 504}
+    for number, status in enumerate(statuses):
+        assert status in (400 if number % 10 == 0 else 200, 503, 504)
     assert gateway.resident_bytes() - before_bytes < MOST_BODIES_BYTES
 
 
