@@ -19,3 +19,10 @@ def test_a_limit_is_refused_before_any_board_is_asked(
     done = ansible("ansible-playbook", playbook, "--check", *words)
     assert done.returncode == 2
     assert "--limit leaves out pi4, zero2" in " ".join(done.stdout.split()), done.stdout
+
+
+def test_a_restore_names_the_file_that_it_does_not_find(ansible: Run, tmp_path: Path) -> None:
+    words = ["--connection", "local", "-e", f"raftpi_backup_file={tmp_path}/typo"]
+    done = ansible("ansible-playbook", "restore.yml", "--check", *words)
+    assert done.returncode == 2
+    assert f"There is no file {tmp_path}/typo. Name" in " ".join(done.stdout.split()), done.stdout
