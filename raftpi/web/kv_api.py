@@ -498,8 +498,8 @@ ENDPOINTS = (
         summary="Run a command, as text (SET key value, GET key, DEL key, CAS key old new, LIST "
         "prefix) or as a JSON object",
         body={
-            "type": "object",
-            "anyOf": [body_schema(command={**TEXT, "pattern": _TEXT_COMMAND}), *SCHEMAS],
+            **object_schema({"command": {**TEXT, "pattern": _TEXT_COMMAND}}),
+            "anyOf": [body_schema(command=TEXT), *SCHEMAS],
         },
         response={"anyOf": [_COMMITTED, _ENTRY, _PAGE]},
         errors=(400, 404, 504),
