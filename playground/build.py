@@ -2,7 +2,8 @@
 
     python -m playground.build [FOLDER]
 
-Needs node and npm. The downloads stay in build/playground, so only the first build needs a network.
+Needs Node.js 26 and npm. The downloads stay in build/playground, so only the first build needs a
+network.
 
 All files except the pages and the manual are in one folder whose name is their checksum, so that a
 browser never mixes files of two versions. The sources of the pages call this folder `files/`.

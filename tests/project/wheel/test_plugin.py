@@ -1,5 +1,6 @@
 """pytest finds the plugin after an installation without extras."""
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,8 +13,9 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.soak
 def test_the_lines_of_the_manual_pass(wheel: Path, fresh: Path, tmp_path: Path) -> None:
-    # The pytest of Debian 12.
-    pip("-q", "install", wheel, "pytest==7.2.1", python=fresh)
+    # The pytest of Debian 12 does not run on the latest versions of Python.
+    requirement = "pytest==7.2.1" if sys.version_info < (3, 12) else "pytest"
+    pip("-q", "install", wheel, requirement, python=fresh)
     project = tmp_path / "project"
     project.mkdir()
     (project / "test_it.py").write_text(*blocks("docs/API.md", "python", "raftpi_cluster"))
