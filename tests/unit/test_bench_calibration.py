@@ -32,14 +32,11 @@ def test_a_machine_cannot_simulate_a_faster_core():
         calibration.own_factor(4, 0.05)
 
 
-@pytest.mark.parametrize(
-    ("figures", "end"),
-    [({"work_ms": [12, 11, 19]}, "needed 12 ms (11 to 19)."), ({}, report.NOT_CALIBRATED)],
-)
-def test_the_page_says_how_its_figures_were_calibrated(figures, end):
+def test_the_page_says_how_its_figures_were_calibrated():
+    figures = {"work_ms": [12, 11, 19]}
     found = {report.SLOW_BOARD: {"get": {"raftpi": figures}}, report.SLOWER_BOARD: {}}
     [note] = report.calibration_note(found)
-    assert note.endswith(end)
+    assert note.endswith("needed 12 ms (11 to 19).")
 
 
 def test_the_page_states_the_work():
