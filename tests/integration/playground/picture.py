@@ -37,6 +37,8 @@ def show_killed_leader(browser: Browser, url: str) -> Visitor:
     page.get_by_role("button", name="Kill the leader", exact=True).click()
     expect(page.get_by_role("region", name="Try it")).to_contain_text("will be back in a moment")
     expect(page.locator("raft-health")).to_contain_text("needs attention")
+    # The LED stays yellow for a moment after the election.
+    expect(page.locator(".led[data-color=blue]").first).to_be_visible()
     return visitor
 
 
