@@ -273,7 +273,7 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
         combination_count=min(plan.combination_count, rng.pick((0, 0, 2))),
         drift_ppm=rng.pick((0, MAX_DRIFT_PPM, MAX_DRIFT_PPM)),
         data_limit_bytes=rng.pick((0, 10_000, 20_000)),
-        history_count=rng.pick((None, 1, 4, 30)),
+        history_count=(history_count := rng.pick((None, 1, 4, 30))),
         coordination=CoordinationWorkload(
             writers=rng.between(1, 2),
             watchers=rng.between(1, 3),
@@ -286,6 +286,7 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
             patience_us=int(ttl_us * rng.pick((0.5, 5.0, 5.0))),
             fault_us=int(ttl_us * rng.pick((0.3, 1.0))),
             drift_ppm=MAX_DRIFT_PPM,
+            has_short_history=history_count is not None,
         ),
     )
 

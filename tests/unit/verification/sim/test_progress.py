@@ -36,6 +36,12 @@ def test_no_seed_fails(count, jobs, runs):
         assert not report.failed, f"{command_for(report.seed, runs)}: {report.text}"
 
 
+@pytest.mark.slow
+def test_a_list_may_be_refused_if_the_history_is_short():
+    report = run_seed(48, LOCKS)
+    assert not report.failed, report.text
+
+
 def test_a_seed_repeats_its_run():
     assert run_seed(1, PROGRESS) == run_seed(1, PROGRESS)
     assert command_for(1, PROGRESS) == "raftpi sim --seed 1 --progress"
