@@ -35,7 +35,7 @@ KINDS = [
     (Work.transactions, 5, None),
     (Work.transactions_with_rights, 5, None),
     (Work.refused_transactions, 5, None),
-    (Work.prefix_deletions, 4, Work.transactions),
+    (Work.prefix_deletions, 32, Work.transactions),
     (Work.lists, 70, one_transaction),
     (Work.backup_pages, 70, one_transaction),
     (Work.large_values, 3, None),
