@@ -43,6 +43,15 @@ def release(sandbox, kubernetes):
     print(release.report(since))
 
 
+def without_comments(secrets):
+    """Each release writes its own comment at the top of a file."""
+    return {
+        (secret, name): [line for line in text.splitlines() if not line.startswith("# ")]
+        for secret, files in secrets.items()
+        for name, text in files.items()
+    }
+
+
 def test_the_released_chart_is_upgraded_while_a_released_program_writes(release, table):
     writer = WriterPod(release, RELEASED_IMAGE)
     writer.start()
@@ -54,7 +63,7 @@ def test_the_released_chart_is_upgraded_while_a_released_program_writes(release,
     assert [node["replica_id"] for node in release.wait_until_whole(3, without=old)] == replicas
     pause_s, count = writer.longest_pause_s(start_us), writer.assert_nothing_lost()
     table.append(f"upgrade from {COMMIT}: longest pause {pause_s:.2f} s, {count} writes")
-    assert release.secrets() == secrets
+    assert without_comments(release.secrets()) == without_comments(secrets)
     assert pause_s <= CHANGE_S
 
 
