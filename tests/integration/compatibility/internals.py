@@ -5,8 +5,9 @@ belong to the tests and stay.
 """
 
 import argparse
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import fields
+from pathlib import Path
 from typing import Any, get_args
 
 from prometheus_client.core import Metric
@@ -16,6 +17,7 @@ from raftpi.cli.arguments import build
 from raftpi.cli.commands.status import StatusView, WearView
 from raftpi.cli.connection import ClusterEndpoints, NodeEndpoint
 from raftpi.config.file import check_text
+from raftpi.config.removed_file import RemovedTokens
 from raftpi.config.schema import KEYS
 from raftpi.coordination import is_extended
 from raftpi.formats.entry_codec import pack_payload, unpack_entry
@@ -60,6 +62,7 @@ from raftpi.transport.client_protocol import (
     NotLeaderReply,
     QueryRequest,
     RejectedReply,
+    RemovalsRequest,
     RenewRequest,
     Reply,
     Request,
@@ -80,12 +83,15 @@ from raftpi.transport.client_protocol import (
     unpack_held_log,
     unpack_reply,
     unpack_request,
+    unpack_request_at,
+    with_cluster_id,
 )
 from raftpi.transport.peer_protocol import (
     ClusterNotice,
     CommitNotice,
     FrameMessage,
     FramePacker,
+    RemovalNotice,
     pack_frame,
     unpack_frame,
 )
@@ -112,6 +118,7 @@ BETWEEN_NODES: dict[str, type] = {
     "member report": MemberReport,
     "cluster notice": ClusterNotice,
     "commit notice": CommitNotice,
+    "removal notice": RemovalNotice,
     "link probe": LinkProbe,
 }
 REQUESTS: dict[str, type] = {
@@ -132,6 +139,7 @@ REQUESTS: dict[str, type] = {
     "finish upgrade": UpgradeRequest,
     "ask for trusted keys": TrustRequest,
     "end pause": EndPauseRequest,
+    "ask for removals": RemovalsRequest,
 }
 REPLIES: dict[str, type] = {
     "discovery": DiscoverReply,
@@ -169,6 +177,8 @@ def make(kind: str, /, **values: object) -> Any:
 
 # --- bytes ----------------------------------------------------------------------------------
 
+CLUSTER_ID = 0x0123_4567_89AB_CDEF
+
 
 def _pack_message(message: tuple[int, Any]) -> set[bytes]:
     return {pack_frame(*message), FramePacker().pack(*message)}
@@ -177,6 +187,15 @@ def _pack_message(message: tuple[int, Any]) -> set[bytes]:
 def _unpack_message(data: bytes) -> tuple[int, Any]:
     frame = unpack_frame(data)
     return frame.cluster_id, frame.message
+
+
+def _pack_with_cluster_id(request: Any) -> set[bytes]:
+    return {with_cluster_id(pack_request(request), CLUSTER_ID)}
+
+
+def _unpack_in_cluster(data: bytes) -> Any:
+    request, is_refused = unpack_request_at(data, CLUSTER_ID)
+    return None if is_refused else request
 
 
 def _pack_reply(reply: Any) -> set[bytes]:
@@ -201,6 +220,7 @@ def _unpack_entry(data: bytes) -> Any:
 CODECS: dict[str, tuple[Callable[[Any], set[bytes]], Callable[[bytes], Any]]] = {
     "messages between nodes": (_pack_message, _unpack_message),
     "requests": (lambda request: {pack_request(request)}, unpack_request),
+    "requests for a cluster": (_pack_with_cluster_id, _unpack_in_cluster),
     "replies": (_pack_reply, unpack_reply),
     "parts of a log": (lambda held: {pack_held_log(held)}, unpack_held_log),
     "log entries": (_pack_entry, _unpack_entry),
@@ -234,6 +254,11 @@ def stored_ttls_ms(directory: str) -> dict[int, int]:
     """Return the time to live of each lease in the data directory of a stopped node."""
     _, machine = read_held_state(RealDisk(), directory)
     return {lease: ttl_us // 1000 for lease, ttl_us in machine.lease_ttls().items()}
+
+
+def removed_on(home: Path) -> Container[str]:
+    """Return the public keys and hashes of tokens that the node with this directory refuses."""
+    return RemovedTokens(trusted=home / "trusted.toml", runtime=home / "run", data=home / "data")
 
 
 def rebuilt_inventory(text: str) -> tuple[dict[str, Any], set[str]]:

@@ -191,6 +191,11 @@ MESSAGES: dict[str, object] = {
     ),
     "cluster notice": (0, make("cluster notice", node_id=2, cluster_id=LARGE)),
     "commit notice": (9, make("commit notice", node_id=2, term=4, wait_us=31_000_000)),
+    "removal notice": (
+        0,
+        make("removal notice", node_id=2, own="9f86d081884c7d65 0123456789abcdef", heard="f" * 16),
+    ),
+    "removal notice, empty": (0, make("removal notice", node_id=2, own="", heard="")),
     "link probe": _message("link probe", number=70_000),
     "link probe, answer": _message("link probe", number=5, is_answer=True, offers_to_lead=False),
     "link probe, offer": _message("link probe", number=5, is_answer=True, offers_to_lead=True),
@@ -266,6 +271,14 @@ REQUESTS: dict[str, object] = {
     "watch, as a stream": make(
         "watch", request_id=1, kind=0, prefix=b"", exact=False, after=5, wait_ms=1, lease=0, more=64
     ),
+    "ask for removals": make("ask for removals", request_id=1),
+    "ask state, with leases": make(
+        "ask state", request_id=1, kind=3, prefix=b"", exact=False, after_name=b"a", revision=5
+    ),
+}
+REQUESTS_FOR_A_CLUSTER = {
+    name: REQUESTS[name]
+    for name in ("submit", "ask", "renew", "watch", "watch, as a stream", "change members, add")
 }
 
 REPLIES: dict[str, object] = {
@@ -319,6 +332,21 @@ REPLIES: dict[str, object] = {
         addresses=(),
         cluster_id=LARGE,
         member_ids=(1, 2, 65_535),
+    ),
+    "discovery, as a refusal": make(
+        "discovery",
+        request_id=1,
+        node_id=2,
+        leader=0,
+        committed=0,
+        members=(),
+        alive=0,
+        voters=0,
+        condition="founding",
+        addresses=(),
+        cluster_id=0,
+        member_ids=(),
+        is_refusal=True,
     ),
     "answer": make("answer", request_id=1, body=ANY_BYTES, index=70_000, acks=2, voters=3),
     "answer, empty": make("answer", request_id=1, body=b"", index=0, acks=0, voters=0),

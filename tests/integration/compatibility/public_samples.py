@@ -26,7 +26,9 @@ from raftpi.coordination import (
     ExpireLeases,
     ExtendedCommand,
     KeyChange,
+    LeasedKey,
     LeaseState,
+    ListLeases,
     Lock,
     LockIsHeld,
     LockRequested,
@@ -103,7 +105,7 @@ EXTENDED_COMMANDS: dict[str, tuple[Stamp | None, ExtendedCommand]] = {
                 ValueIs(key=b"key", value=b"value"),
                 ValueIs(key=ANY_BYTES, value=None),
                 RevisionIs(key=b"key", revision=LARGE),
-                LockIsHeld(name=b"heater", token=70_000),
+                LockIsHeld(name=b"heater", token=70_000, cluster_id=LARGE),  # the id is not sent
             ),
             operations=(
                 Put(key=b"key", value=ANY_BYTES * 20),
@@ -132,7 +134,10 @@ EXTENDED_RESULTS: dict[str, object] = {
 LEASE_QUERIES: dict[str, object] = {
     "by its number": DescribeLease(lease=LARGE, with_names=True),
     "by a key": DescribeLease(key=ANY_BYTES),
+    "all leases": ListLeases(after=70_000),
 }
+LEASE_TIMES: dict[str, object] = {"two leases": {5: 70_000, LARGE: 0}, "no leases": {}}
+FOUND_KEYS: dict[str, object] = {"with a lease": ([b"key", ANY_BYTES, 70_000], 5)}
 LEASE_STATES: dict[str, object] = {
     "a lease": LeaseState(id=LARGE, ttl_ms=70_000, left_ms=5, keys=(b"key",), locks=(b"heater",)),
     "no lease": None,
@@ -155,6 +160,13 @@ WATCHED: dict[str, object] = {
 }
 STATE_PAGES: dict[str, object] = {
     "keys": StatePage(revision=LARGE, keys=_KEY_CHANGES[:1], has_more=True),
+    "keys with leases": StatePage(
+        revision=9,
+        keys=(
+            LeasedKey(key=b"code", value=b"1", revision=8, lease=8, ttl_ms=70_000),
+            LeasedKey(key=b"pi1", value=None, revision=9, is_expired=True, lease=5, ttl_ms=0),
+        ),
+    ),
     "locks": StatePage(revision=9, locks=_LOCK_STATES),
 }
 

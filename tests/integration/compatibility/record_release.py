@@ -12,7 +12,8 @@ Do this after a release, before the product or its manual changes:
 It writes the JSON documents, and this stored data, unless that exists. The keys protect nothing.
 
 - cluster.zip: a node with snapshots, a log, leases and locks
-- backup.jsonl.gz, export.jsonl: three keys of that cluster
+- backup.jsonl.gz, export.jsonl: three keys of that cluster. From 0.10.0 on, the backup also has the
+  key with a TTL
 - keys.zip: the key of a client, its trusted.toml, and a token of the gateway
 
 A release that stores something new also gets a file with that, made once with its commands:
@@ -23,7 +24,9 @@ A release that stores something new also gets a file with that, made once with i
 - monitored.zip: a cluster of three with its keys, known addresses, ages of leases, damage that the
   scrub has found, and the state of the notifier
 - program/: a cluster of three with a backup and an export, which its program.py opens. The node pi3
-  has no snapshot, and applies a deletion of the empty prefix
+  has no snapshot, and applies a deletion of the empty prefix. The program of 70bb7452 has only what
+  its manual adds to that of 55bb5ae3
+- removed.zip: a removed.txt with a client key and a token, and the heard-removals of another node
 - restored.zip: a cluster of three that was restored from a backup. That of 9fcdb11e then changed
   its timing, so its settings name another one than its log
 - services.zip: a cluster of three with jobs, a held lock, counted crashes and an unreported outage,
