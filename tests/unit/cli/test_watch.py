@@ -82,13 +82,13 @@ def test_a_lost_majority_and_its_end_are_told(client: FakeClient, run: Run) -> N
     assert (code, out) == (0, "57\tput\troom/a\ttwo\\nlines\n")
     assert err == (
         "raftpi: no node has contact to a majority: newer changes may be missing\n"
-        "raftpi: a majority is back: no change is missing\n"
+        "raftpi: the quorum is back: no change is missing\n"
     )
 
 
 def test_no_change_is_said_to_be_missing_before_all_have_come(client: FakeClient, run: Run) -> None:
     client.events = [event(56, is_stale=True), event(57, PUT)]
-    assert "a majority is back" not in run("watch")[2]
+    assert "the quorum is back" not in run("watch")[2]
 
 
 def test_the_last_known_keys_are_marked_in_the_output(client: FakeClient, run: Run) -> None:
@@ -96,7 +96,7 @@ def test_the_last_known_keys_are_marked_in_the_output(client: FakeClient, run: R
     _, output, notes = run("watch", "--after", "0", "--stale")
     assert client.is_watch_stale
     assert output == "57\treset\tstale\n60\treset\n"
-    assert notes.endswith("raftpi: a majority is back\n")
+    assert notes.endswith("raftpi: the quorum is back\n")
 
 
 def test_a_file_does_not_follow_the_last_known_value(run: Run, tmp_path: Path) -> None:
@@ -142,6 +142,15 @@ def test_a_program_runs_for_each_change_and_its_failure_is_told(
         {"revision": 60, "reset": True},
         {"key": "long", "value": "x" * 200_000, "revision": 59},
     ]
+
+
+def test_the_program_for_one_key_gets_its_value_at_a_reset_if_it_exists(client, run, tmp_path):
+    on = KeyChange(key=b"heating", value=b"on", revision=57)
+    client.events = [event(60, on, is_reset=True), event(70, is_reset=True)]
+    log = tmp_path / "log"
+    script = f"echo $RAFTPI_CHANGE ${{RAFTPI_CHANGED_VALUE-none}} >> {log}"
+    run("watch", "--exact", "heating", "--exec", script)
+    assert log.read_text() == "put on\nreset none\n"
 
 
 def test_a_program_need_not_read_its_input(client: FakeClient, run: Run) -> None:
