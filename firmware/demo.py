@@ -26,6 +26,7 @@ from firmware.client import Client
 from firmware.command import PROGRAM
 from firmware.device.protocol import Status
 from firmware.local_cluster import DARK, MICROPYTHON, Device, LocalCluster
+from raftpi.cli.output import draw
 from raftpi.errors import RaftpiError
 
 MEMBER_COUNT = 5
@@ -163,12 +164,12 @@ def _whole_screen() -> Iterator[None]:
         tty.setcbreak(sys.stdin)
         # A shell resets the terminal at Ctrl-Z.
         signal.signal(signal.SIGCONT, lambda *_: tty.setcbreak(sys.stdin))
-        print("\x1b[?1049h\x1b[?25l", end="")
+        draw(sys.stdout, "\x1b[?1049h\x1b[?25l")
         yield
     finally:
         signal.signal(signal.SIGCONT, signal.SIG_DFL)
         termios.tcsetattr(sys.stdin, termios.TCSAFLUSH, before)
-        print("\x1b[?25h\x1b[?1049l", end="", flush=True)
+        draw(sys.stdout, "\x1b[?25h\x1b[?1049l")
 
 
 def _show_on_terminal(demo: Demo, cluster: LocalCluster) -> None:
@@ -185,7 +186,7 @@ def _show_on_terminal(demo: Demo, cluster: LocalCluster) -> None:
             if _fitting(lines, size) != lines:
                 lines = _fitting([line for line in lines if line], size)
             if (lines, size) != shown:
-                print("\x1b[H" + "\x1b[K\n".join(lines), end="\x1b[J", flush=True)
+                draw(sys.stdout, "\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
                 shown = lines, size
             cluster.check()
 

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from raftpi.cli.output import columns, print_line
+from raftpi.cli.output import columns, draw, print_line
 from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
 from raftpi.verification.recording import to_json
@@ -108,8 +108,7 @@ def _progress(text: str) -> Callable[[int, int], None] | None:
         return None
 
     def show(first: int, second: int) -> None:
-        sys.stderr.write(f"\r{text.format(first, second)} ")
-        sys.stderr.flush()
+        draw(sys.stderr, f"\r{text.format(first, second)} ")
 
     return show
 
@@ -117,5 +116,4 @@ def _progress(text: str) -> Callable[[int, int], None] | None:
 def _end_progress() -> None:
     if sys.stderr.isatty():
         # Clear the line.
-        sys.stderr.write("\r\x1b[K")
-        sys.stderr.flush()
+        draw(sys.stderr, "\r\x1b[K")

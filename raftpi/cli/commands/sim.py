@@ -8,7 +8,7 @@ import sys
 from dataclasses import asdict
 from typing import TYPE_CHECKING
 
-from raftpi.cli.output import print_json, print_line
+from raftpi.cli.output import draw, print_json, print_line
 from raftpi.cli.output_file import write_output
 from raftpi.errors import UsageError
 from raftpi.verification.recording import Document, to_json
@@ -130,8 +130,7 @@ def _draw_bar(done: int, total: int, failed_count: int) -> None:
     if sys.stderr.isatty():
         filled = BAR_COLUMNS * done // total
         bar = "#" * filled + "." * (BAR_COLUMNS - filled)
-        sys.stderr.write(f"\r[{bar}] {done}/{total}, failed: {failed_count} ")
-        sys.stderr.flush()
+        draw(sys.stderr, f"\r[{bar}] {done}/{total}, failed: {failed_count} ")
 
 
 def _end_bar() -> None:

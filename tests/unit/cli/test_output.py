@@ -38,11 +38,11 @@ class Screen(io.TextIOWrapper):
         return self.terminal
 
 
-@pytest.mark.parametrize(("terminal", "expected"), [(True, b"\xff\x00\n"), (False, b"\xff\x00")])
-def test_raw_bytes_get_a_newline_on_a_terminal_only(
+@pytest.mark.parametrize(("terminal", "expected"), [(True, b"\\xffa\n"), (False, b"\xffa")])
+def test_raw_bytes_become_a_line_of_text_on_a_terminal_only(
     terminal: bool, expected: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     screen = Screen(terminal)
     monkeypatch.setattr(sys, "stdout", screen)
-    output.print_raw(b"\xff\x00")
+    output.print_raw(b"\xffa")
     assert screen.bytes.getvalue() == expected
