@@ -57,7 +57,8 @@ class Wishes(NamedTuple):
 
     `revision` is that of the last stop or start, or 0. `return_count` says how often the service
     has lately returned to its preferred board. `is_name_unknown`: the command that stored the stop
-    found no board that has the entry.
+    found no board that has the entry. `started_s`: when a start has ended the stop of a job, in
+    seconds since 1970 by the clock of the computer that gave the command.
     """
 
     is_stopped: bool = False
@@ -66,6 +67,11 @@ class Wishes(NamedTuple):
     return_count: int = 0
     standbys: Standbys | None = None
     is_name_unknown: bool = False
+    started_s: int | None = None
+
+    def started_s_after(self, revision: int) -> int | None:
+        """Return `started_s` if the start came after this revision."""
+        return self.started_s if self.revision > revision else None
 
 
 def key_of(name: str, part: str = "") -> str:
@@ -73,9 +79,13 @@ def key_of(name: str, part: str = "") -> str:
     return f"{PREFIX}{name}/{part}"
 
 
-def wish_text(*, is_stopped: bool, is_name_unknown: bool = False) -> str:
+def wish_text(
+    *, is_stopped: bool, is_name_unknown: bool = False, started_s: int | None = None
+) -> str:
     """Return the value of the key WISH."""
-    fields = {"is_stopped": is_stopped}
+    fields: dict[str, int] = {"is_stopped": is_stopped}
+    if started_s is not None:
+        fields["started_s"] = started_s
     if is_name_unknown:
         fields["is_name_unknown"] = True
     return json.dumps(fields)
@@ -100,6 +110,9 @@ def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
             revision=wish.revision,
             is_name_unknown=fields.get("is_name_unknown") is True,
         )
+        started_s = fields.get("started_s")
+        if isinstance(started_s, int) and started_s > 0:
+            wishes = wishes._replace(started_s=started_s)
     if move := found.get(key_of(name, MOVE).encode()):
         fields = _fields(move)
         is_accepted = fields.get("is_accepted") is True
@@ -122,10 +135,15 @@ def read_wishes(client: "Client", name: str) -> Wishes:
     return wishes_in(client.list(key_of(name)), name)
 
 
+def read_stop_or_start(client: "Client", name: str) -> Wishes:
+    """Return what the key WISH of an entry says. Raises the client's errors."""
+    wish = client.get(key_of(name, WISH))
+    return wishes_in([wish] if wish else [], name)
+
+
 def is_stopped(client: "Client", name: str) -> bool:
     """Return whether the owner has stopped an entry. Raises the client's errors."""
-    wish = client.get(key_of(name, WISH))
-    return wish is not None and wishes_in([wish], name).is_stopped
+    return read_stop_or_start(client, name).is_stopped
 
 
 def stopped_names(keys: "Iterable[Entry]") -> list[str]:

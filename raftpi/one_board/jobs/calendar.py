@@ -7,7 +7,7 @@ import os
 import re
 import subprocess
 import time
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from raftpi.errors import UsageError
 from raftpi.system import clock
@@ -35,6 +35,18 @@ def local_time(at_s: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
 
 
+def shifted(local: str, by_s: int) -> str:
+    """Return what a clock shows that is this much ahead. NEVER stays. Raises ValueError."""
+    if local == NEVER:
+        return NEVER
+    return str(datetime.fromisoformat(local) + timedelta(seconds=by_s))
+
+
+def difference_s(local: str, other: str) -> int:
+    """Return how far one clock is ahead of another. Raises ValueError."""
+    return int((datetime.fromisoformat(local) - datetime.fromisoformat(other)).total_seconds())
+
+
 def utc_offsets_s() -> tuple[int, ...]:
     """Return how far the local time is ahead of UTC in January and in July of this year.
 
@@ -58,6 +70,11 @@ def next_time(calendar: str, after: str) -> str:
         return found[1]
     advice = _advice(calendar) or "write 03:00, 'Mon 15:00', hourly or '*:0/15'"
     raise UsageError(f"{calendar!r} is no calendar: {advice}")
+
+
+def first_time_from(calendar: str, earliest: str) -> str:
+    """Return the first time of a calendar that is not before `earliest`. Raises UsageError."""
+    return NEVER if earliest == NEVER else next_time(calendar, shifted(earliest, -1))
 
 
 def next_times(calendar: str, count: int) -> list[str]:

@@ -10,6 +10,7 @@ from raftpi.one_board import PREFIX
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.jobs import calendar
 from raftpi.one_board.jobs.job import last_run
+from raftpi.one_board.systemd.unit_files import Units
 from raftpi.system import clock
 
 # Daylight saving skips an hour, and the timer of a job looks every 15 minutes.
@@ -21,8 +22,9 @@ def job_problems(
 ) -> Iterator[Problem]:
     """Yield the problems of a job. A failure stays until a success. Raises the client's errors."""
     name = entry.name
+    changed_s = Units(name).timer_written_s() or calendar.wall_s()
     try:
-        run = last_run(client, PREFIX + name, entry.calendar)
+        run = last_run(client, PREFIX + name, entry.calendar, changed_s)
     except (Refused, UsageError) as error:
         yield Problem(Kind.JOB_FAILED.id(name), f"the job {name} cannot run", str(error))
         return
@@ -33,8 +35,8 @@ def job_problems(
                 Kind.JOB_OVERDUE.id(name), f"no board has scheduled the job {name}", remedy
             )
         return
-    if run.next < calendar.local_time(calendar.wall_s() - OVERDUE_S):
-        reason = f"the job {name} was due at {run.next}"
+    if (due := run.due_time()) < calendar.local_time(calendar.wall_s() - OVERDUE_S):
+        reason = f"the job {name} was due at {due}"
         if is_running:
             reason += ", but its last run has not ended"
         yield Problem(Kind.JOB_OVERDUE.id(name), reason, remedy)

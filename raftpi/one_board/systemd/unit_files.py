@@ -136,6 +136,13 @@ class Units:
                 texts[name] = (DIRECTORY / name).read_text(errors="replace")
         return texts
 
+    def timer_written_s(self) -> int | None:
+        """Return when this board got the job's calendar, in seconds since 1970, if it has it."""
+        try:
+            return int((DIRECTORY / self.timer).stat().st_mtime)
+        except FileNotFoundError:
+            return None
+
 
 def installed_names() -> set[str]:
     """Return the names of the entries of which this board has any file."""

@@ -1,6 +1,7 @@
 """When jobs run, and what the regular check says about entries."""
 
 import json
+import os
 import time
 from contextlib import suppress
 from datetime import datetime
@@ -22,6 +23,8 @@ from raftpi.one_board.systemd import unit_files
 from tests.support.programs import need
 
 HOUR_S = 3600
+BERLIN = "CET-1CEST,M3.5.0,M10.5.0/3"
+NEW_YORK = "EST5EDT,M3.2.0,M11.1.0"
 KEY = "one-board/a"
 WISH_KEY = "one-board/a/wish"
 
@@ -46,12 +49,14 @@ class Cluster:
     def list(self, _):
         return [self.wish] if self.wish else []
 
-    def wish_for(self, *, is_stopped):
-        value = wishes.wish_text(is_stopped=is_stopped)
-        self.wish = SimpleNamespace(key=WISH_KEY.encode(), value=value, revision=1)
+    def wish_for(self, *, is_stopped, clock_ahead_s=0):
+        started_s = None if is_stopped else self.now_s + clock_ahead_s
+        value = wishes.wish_text(is_stopped=is_stopped, started_s=started_s)
+        self.write_count += 1
+        self.wish = SimpleNamespace(key=WISH_KEY.encode(), value=value, revision=self.write_count)
 
     def put(self, _, value, revision=None):
-        if revision == 0 and self.entry:
+        if revision not in (None, self.entry.revision if self.entry else 0):
             return 0
         self.write_count += 1
         self.entry = SimpleNamespace(value=value, revision=self.write_count)
@@ -71,7 +76,7 @@ class Cluster:
     def hold(self, waiting_count=0):
         self.held = [LockState(name=KEY.encode(), revision=1, token=1, waiting_count=waiting_count)]
 
-    def look(self, code=0, board="pi1", times="02:30", meanwhile=None):
+    def look(self, code=0, board="pi1", times="02:30", meanwhile=None, changed_s=None):
         def attempt():
             self.runs.append(calendar.local_time(self.now_s)[5:16])
             self.boards.append(board)
@@ -87,7 +92,7 @@ class Cluster:
         lock = Mock(name_text=KEY, acquire=Mock(side_effect=acquire))
         lock.name = KEY.encode()
         self.lock = lock
-        return job.run_if_due(self, lock, times, board, attempt)
+        return job.run_if_due(self, lock, times, board, attempt, changed_s=changed_s)
 
     def fail_on(self, boards, minutes, times="02:30"):
         """Let the boards look in this order, at these minutes from now."""
@@ -102,7 +107,7 @@ class Cluster:
 @pytest.fixture
 def cluster(monkeypatch):
     need("systemd-analyze", package="systemd")
-    monkeypatch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
+    monkeypatch.setenv("TZ", BERLIN)
     time.tzset()
     cluster = Cluster()
     monkeypatch.setattr(calendar, "wall_s", lambda: cluster.now_s)
@@ -335,11 +340,146 @@ def test_a_board_that_has_tried_lets_those_that_wait_go_first_but_only_once(clus
     assert [cluster.look(7), cluster.lock.acquire.call_count] == [7, 2]
 
 
-def test_a_stopped_job_writes_nothing_and_is_made_up_after_the_start(cluster):
+def looks(cluster, *clocks, **options):
+    """Look at these local times of June, and return the runs that this has caused."""
+    count = len(cluster.runs)
+    for text in clocks:
+        cluster.set_clock(f"2026-06-{text}")
+        cluster.look(**options)
+    return [run[3:] for run in cluster.runs[count:]]
+
+
+def test_a_moved_job_waits_for_its_new_time_and_makes_that_up_after_an_outage(cluster):
+    looks(cluster, "01 23:30", times="23:30")
+    assert looks(cluster, "02 16:48", "02 23:30", times="06:00") == []
+    assert json.loads(cluster.entry.value)["next"] == "2026-06-03 06:00:00"
+    assert looks(cluster, "03 09:00", "03 09:15", times="06:00") == ["03 09:00"]
+
+
+def test_the_first_call_with_a_new_calendar_may_be_the_call_for_its_time(cluster):
+    looks(cluster, "01 23:30", times="23:30")
+    assert looks(cluster, "02 06:15", "02 06:30", times="06:00") == ["02 06:15"]
+
+
+@pytest.mark.parametrize(("changed", "runs"), [("05:50", ["02 06:10"]), ("06:05", [])])
+def test_a_board_knows_when_it_got_a_calendar(cluster, monkeypatch, tmp_path, changed, runs):
+    monkeypatch.setattr(unit_files, "DIRECTORY", tmp_path)
+    units = unit_files.Units("a")
+    looks(cluster, "01 23:30", times="23:30")
+    cluster.set_clock(f"2026-06-02 {changed}")
+    (tmp_path / units.timer).touch()
+    os.utime(tmp_path / units.timer, (cluster.now_s, cluster.now_s))
+    assert looks(cluster, "02 06:10", times="06:00", changed_s=units.timer_written_s()) == runs
+
+
+def test_another_spelling_of_a_calendar_loses_no_missed_time(cluster):
+    looks(cluster, "01 06:00", times="06:00")
+    assert looks(cluster, "02 09:00", "02 09:15", times="6:00") == ["02 09:00"]
+
+
+def test_a_failed_run_is_not_tried_again_with_another_calendar_but_stays_a_problem(
+    cluster, verdict
+):
+    looks(cluster, "01 23:30", times="23:30", code=7)
+    assert looks(cluster, "02 16:48") == []
+    assert verdict() == ["job_failed"]
+
+
+def test_a_look_with_another_calendar_does_not_spoil_the_success_of_a_long_run(cluster):
+    def look_elsewhere():
+        cluster.hold()
+        looks(cluster, "01 13:00", board="pi2", times="06:00")
+
+    cluster.look(meanwhile=look_elsewhere)
+    assert reasons(cluster, is_running=False) == []
+
+
+@pytest.mark.parametrize("while_stopped", [(), ("02 02:30",)])
+def test_a_job_that_is_started_again_waits_for_its_next_time(cluster, verdict, while_stopped):
+    cluster.look()
     cluster.wish_for(is_stopped=True)
-    assert [cluster.look(), cluster.write_count] == [Skipped.STOPPED, 0]
+    assert looks(cluster, *while_stopped) == []
+    cluster.set_clock("2026-06-02 16:48")
     cluster.wish_for(is_stopped=False)
+    assert verdict() == []
+    assert looks(cluster, "02 16:49", "03 02:30") == ["03 02:30"]
+
+
+def test_a_stopped_job_stores_each_skipped_time_once_for_boards_of_the_last_release(cluster):
+    cluster.look()
+    cluster.wish_for(is_stopped=True)
+    write_count = cluster.write_count
+    looks(cluster, "01 13:00", "02 02:30", "02 02:45")
+    assert cluster.write_count == write_count + 1
+    assert json.loads(cluster.entry.value)["next"] == "2026-06-03 02:30:00"
+
+
+@pytest.mark.parametrize(("started", "runs"), [("02:29", ["02 02:40"]), ("02:31", [])])
+@pytest.mark.parametrize("is_new", [False, True])
+def test_a_time_between_a_start_and_the_next_call_counts(cluster, started, runs, is_new):
+    if not is_new:
+        cluster.look()
+    cluster.set_clock(f"2026-06-02 {started}")
+    cluster.wish_for(is_stopped=False)
+    assert looks(cluster, "02 02:40", "02 02:55") == runs
+
+
+def test_a_start_from_a_computer_with_a_wrong_clock_skips_no_later_time_or_trigger(cluster):
+    cluster.look()
+    cluster.wish_for(is_stopped=False, clock_ahead_s=100 * HOUR_S)
+    assert looks(cluster, "01 12:15", "02 02:30") == ["02 02:30"]
+    cluster.wish_for(is_stopped=False, clock_ahead_s=100 * HOUR_S)
+    job.make_due(cluster, KEY, "02:30")
     assert cluster.look() == 0
+
+
+def test_a_run_that_a_stop_has_ended_is_not_repeated_at_the_start(cluster, verdict):
+    cluster.look(meanwhile=Mock(side_effect=wishes.StoppedByOwner("stopped")))
+    cluster.set_clock("2026-06-01 16:48")
+    cluster.wish_for(is_stopped=False)
+    assert [cluster.look(), verdict()] == [Skipped.DONE, []]
+
+
+def hours_with_runs(cluster, zones, times, hour_count):
+    """Let a board in each zone look every hour. Return after how many hours the job has run."""
+    hours = []
+    for hour in range(1, hour_count + 1):
+        cluster.now_s += HOUR_S
+        for zone in zones:
+            os.environ["TZ"] = zone
+            time.tzset()
+            if cluster.look(times=times) == 0:
+                hours.append(hour)
+    return hours
+
+
+@pytest.mark.parametrize(
+    ("times", "hours"),
+    [
+        ("hourly", list(range(1, 31))),
+        ("12:00", [30]),
+        ("08..17:00", [*range(2, 12), *range(26, 31)]),
+    ],
+)
+def test_a_job_goes_on_after_a_change_of_the_zone_to_the_west(cluster, times, hours):
+    cluster.look(times=times)  # at 06:00 in New York
+    assert hours_with_runs(cluster, [NEW_YORK], times, 30) == hours
+    assert json.loads(cluster.entry.value)["began"] == "2026-06-02 12:00:00"
+
+
+@pytest.mark.parametrize("zones", [(BERLIN, NEW_YORK), (NEW_YORK, BERLIN)])
+@pytest.mark.parametrize(
+    ("times", "hours"), [("hourly", list(range(1, 28))), ("12:00", [24]), ("06,12:00", [18, 24])]
+)
+def test_boards_in_different_zones_do_not_run_a_job_twice(cluster, zones, times, hours):
+    cluster.look(times=times)
+    assert hours_with_runs(cluster, zones, times, 27) == hours
+
+
+def test_a_run_in_the_west_leaves_a_next_time_that_has_not_passed_in_the_east(cluster):
+    cluster.look(times="hourly")
+    assert hours_with_runs(cluster, [NEW_YORK], "hourly", 1) == [1]  # at 13:00 in Berlin
+    assert json.loads(cluster.entry.value)["next"] == "2026-06-01 14:00:00"
 
 
 def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
@@ -356,7 +496,7 @@ def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
 
 def test_a_stop_during_the_wait_for_the_lock_counts(cluster):
     cluster.while_waiting = [lambda: cluster.wish_for(is_stopped=True)]
-    assert [cluster.look(), cluster.runs, cluster.entry] == [Skipped.STOPPED, [], None]
+    assert [cluster.look(), cluster.runs] == [Skipped.STOPPED, []]
 
 
 def test_a_stop_during_an_attempt_is_no_failure_and_uses_up_no_attempt(cluster, verdict):
