@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.client import Client
+from raftpi.one_board.jobs.job import new_run
 from tests.integration.compatibility.stored import (
     UNSHARE,
     check_keys,
@@ -82,6 +83,8 @@ def check_jobs(client: Client) -> None:
     due = just_due()  # the job has never run, so it would wait for any later time
     same(runs("lights", due), False)
     command("one-board", "start", "lights")
+    same(runs("lights", due), False)  # that time has passed during the stop
+    client.put("one-board/lights", new_run(due).text())  # as `trigger` does
     same(runs("lights", due), True)
     # As if the stored attempts were eleven minutes ago: pi1 is among `earlier_boards`.
     began_s = int(time.time()) - 660
