@@ -180,6 +180,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/healthz",
         handler=health,
+        is_for_monitors=True,
         allows_limited=True,
         summary="Whether this gateway runs",
         response=ANY,
@@ -187,6 +188,7 @@ ENDPOINTS = (
     ApiOperation(
         path=CLUSTER_HEALTH,
         handler=cluster_health,
+        is_for_monitors=True,
         allows_limited=True,
         summary="Whether the whole cluster is healthy; with a token, also why not",
         response=object_schema(
@@ -201,6 +203,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/readyz",
         handler=readiness,
+        is_for_monitors=True,
         allows_limited=True,
         summary="Whether the cluster has a quorum and a leader",
         response=object_schema(status=TEXT),
@@ -208,6 +211,7 @@ ENDPOINTS = (
     ApiOperation(
         path=NODE_READINESS,
         handler=node_readiness,
+        is_for_monitors=True,
         allows_limited=True,
         summary="Whether this node is a voter that has caught up and hears a leader",
         response=object_schema(status=TEXT),

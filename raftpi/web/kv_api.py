@@ -72,7 +72,6 @@ from raftpi.web.expiry import (
 )
 from raftpi.web.json_commands import SCHEMAS, parse_json_command
 from raftpi.web.tracing import note_write
-from raftpi.web.unknown_input import refuse_unknown_parameters
 from raftpi.web.watches import SharedWatches, WatchStream, while_connected
 
 # How often a conditional write is tried again because another write has changed the key.
@@ -231,10 +230,8 @@ async def submit(request: Request) -> Response:
     command = _parse_command(document)
     if isinstance(command, Put | CompareAndSwap):
         refuse_expiry(request, document)
-    if not isinstance(command, Get | ListKeys):
-        refuse_unknown_parameters(request, ())
-        if "command" in document:  # the JSON form refuses all fields that it does not know
-            check_fields(document, "command")
+    if "command" in document:  # the JSON form refuses all fields that it does not know
+        check_fields(document, "command")
     del document  # it may need many times the memory of the command
     client = client_of(request)
     if isinstance(command, Get | ListKeys):
@@ -282,6 +279,8 @@ async def get(request: Request) -> Response:
     """Return a key's value, byte for byte. With `after` in the query, wait until it changes."""
     after = number_in_query(request, "after")
     if after is None:
+        if "wait" in request.query_params:
+            raise Problem(400, "`wait` needs `after`, the revision after which a change counts")
         return await _get(request)
     key = Watch(locks=False, prefix=key_of(request), exact=True, after=after)
     change, revision = await next_change(request, key)
@@ -493,7 +492,6 @@ ENDPOINTS = (
         method="POST",
         path="/client/submit",
         handler=submit,
-        may_only_read=True,
         allows_limited=True,
         summary="Run a command, as text (SET key value, GET key, DEL key, CAS key old new, LIST "
         "prefix) or as a JSON object",
@@ -588,7 +586,7 @@ ENDPOINTS = (
                 "in": "query",
                 "name": "stale",
                 "schema": BOOLEAN,
-                "description": "without a majority, begin with the last known keys",
+                "description": "without a quorum, begin with the last known keys",
             },
             {"in": "header", "name": "Last-Event-ID", "schema": TEXT, "description": "`after`"},
         ),

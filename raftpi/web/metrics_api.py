@@ -83,6 +83,7 @@ ENDPOINTS = (
     ApiOperation(
         path="/metrics",
         handler=metrics,
+        is_for_monitors=True,
         summary="Metrics of this board's node and gateway, for Prometheus",
         response=ANY,
         errors=(501,),

@@ -39,5 +39,5 @@ class PeerRemovals:
         await asyncio.gather(*map(self._ask_node, filter(self._is_connected, due)))
 
     async def _ask_node(self, node_id: int) -> None:
-        with suppress(RaftpiError):  # its last answer still counts. A node of 0.9.0 gives none.
+        with suppress(RaftpiError):  # its last answer still counts
             self._removed.use_answer(node_id, await removals_of(self._gateway.client, node_id))

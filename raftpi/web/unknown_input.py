@@ -1,7 +1,7 @@
-"""Refuse a write with input that its route would ignore.
+"""Refuse a request with input that its route would ignore.
 
 After a typo such as `?tll=60s`, the client would believe that its key expires. The same holds for a
-condition that is not checked.
+condition that is not checked. After `?prefx=room/`, it would take all keys for those of the room.
 """
 
 import re
@@ -13,24 +13,35 @@ from raftpi.errors import UsageError
 
 # Browsers and proxies add headers of their own, so only those of conditions are refused.
 _CONDITIONS = ("If-Match", "If-None-Match", "If-Unmodified-Since", "If", "Raftpi-Revision")
+# Libraries such as jQuery add this parameter, so that no cache answers.
+_CACHE_BUSTER = "_"
 _FIELD = re.compile(r'([\w-]{1,40})"?\s?[:=]')
 _SEARCHED_BYTES = 4096
 
 
-def refuse_unknown_parameters(request: Request, parameters: Iterable[Mapping[str, object]]) -> None:
-    """Raise UsageError for a name in the query, or a condition in the headers, that is not known.
+def refuse_unknown_conditions(request: Request, parameters: Iterable[Mapping[str, object]]) -> None:
+    """Raise UsageError for a condition in the headers of a write that its route does not check.
 
-    `parameters` are those of the route in OpenAPI. Two values for one name are refused too.
+    `parameters` are those of the route in OpenAPI.
     """
-    places = {str(one["name"]): one["in"] for one in parameters}
+    known = [one["name"] for one in parameters if one["in"] == "header"]
     for name in _CONDITIONS:
-        if name in request.headers and places.get(name) != "header":
+        if name in request.headers and name not in known:
             raise UsageError(
                 f"the condition `{name}` is not supported here; use If-Match or ?revision= with "
                 "PUT or DELETE /v1/kv/{key}, or `conditions` in the body of POST /v1/transaction"
             )
-    known = [name for name, place in places.items() if place == "query"]
+
+
+def refuse_unknown_parameters(request: Request, parameters: Iterable[Mapping[str, object]]) -> None:
+    """Raise UsageError for a name in the query that is not known, or that has two values.
+
+    `parameters` are those of the route in OpenAPI.
+    """
+    known = [str(one["name"]) for one in parameters if one["in"] == "query"]
     for name in request.query_params:
+        if name == _CACHE_BUSTER:
+            continue
         if name not in known:
             others = f"only {', '.join(known)}" if known else "none"
             raise UsageError(f"there is no parameter `{name}`; this request has {others}")

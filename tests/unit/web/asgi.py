@@ -25,6 +25,7 @@ def scope_of(method: str, path: str, headers: Headers, **more: object) -> Scope:
         "type": "http",
         "method": method,
         "path": path,
+        "query_string": b"",
         "scheme": "http",
         "client": ("10.0.0.9", 50_000),
         "server": ("10.0.0.1", 8000),

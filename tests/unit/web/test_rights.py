@@ -65,7 +65,6 @@ ROUTES = {
     "GET /v1/kv": [
         ("/v1/kv?prefix=attic/", None, READ),
         ("/v1/kv?prefix=attic", None, READ_ALL),
-        ("/v1/kv?prefix=attic/&prefix=", None, READ_ALL),
         ("/v1/kv", None, READ_ALL),
     ],
     "GET /v1/kv/{key:path}": [

@@ -1,4 +1,4 @@
-"""A condition or another parameter takes effect or is refused, on every route that writes."""
+"""A condition or another parameter takes effect or is refused, on every route."""
 
 import re
 
@@ -7,6 +7,8 @@ import pytest
 from raftpi.web.application import ENDPOINTS
 
 WRITES = [(one.method, one.path) for one in ENDPOINTS if one.method != "GET"]
+MONITORED = ["/healthz", "/healthz/cluster", "/readyz", "/readyz/node", "/metrics"]
+READS = [one.path for one in ENDPOINTS if one.method == "GET" and one.path not in MONITORED]
 
 
 @pytest.mark.parametrize(("method", "path"), WRITES)
@@ -48,7 +50,7 @@ def test_a_typo_stores_nothing_and_names_the_parameters(http) -> None:
     refused = http.put("/v1/kv/k?tll=60s", content="v").json()
     said = "there is no parameter `tll`; this request has only revision, ttl, ttl_s, lease"
     assert (refused["status"], refused["outcome"], refused["detail"]) == (400, "failed", said)
-    assert http.get("/v1/kv/k?nocache=1").status_code == 404
+    assert http.get("/v1/kv/k").status_code == 404
 
 
 @pytest.mark.parametrize(
@@ -66,8 +68,49 @@ def test_the_body_of_a_write_has_no_unknown_field(http, path, body) -> None:
     assert http.post(path, json=body).status_code == 200
 
 
-def test_a_text_command_that_reads_may_have_other_parameters(http) -> None:
-    assert http.post("/client/submit?revision=5", json={"command": "LIST"}).status_code == 200
+@pytest.mark.parametrize("path", READS)
+def test_a_read_refuses_an_unknown_parameter(http, path) -> None:
+    url = re.sub(r"{\w+}", "1", path)
+    refused = http.get(f"{url}?prefx=room/")
+    assert refused.status_code == 400
+    assert refused.json()["detail"].startswith("there is no parameter `prefx`; this request has ")
+    assert http.head(f"{url}?prefx=room/").status_code == 400
+    assert "400" in http.get("/openapi.json").json()["paths"][path]["get"]["responses"]
+
+
+@pytest.mark.parametrize(
+    ("url", "said"),
+    [
+        ("/v1/watch?revision=5", "`revision`; this request has only prefix, after, stale"),
+        ("/v1/kv?prefix=room/&prefix=", "`prefix` is given twice"),
+        ("/v1/kv/k?wait=true", "`wait` needs `after`"),
+    ],
+)
+def test_a_read_does_not_answer_another_question(http, url, said) -> None:
+    refused = http.get(url)
+    assert (refused.status_code, said in refused.json()["detail"]) == (400, True)
+
+
+def test_a_list_does_not_ignore_a_prefix_in_the_wrong_place(http) -> None:
+    for refused in (
+        http.request("GET", "/v1/kv", data={"prefix": "room/"}),
+        http.post("/client/submit?prefix=room/", json={"command": "LIST"}),
+        http.post("/client/submit?prefix=room/", json={"op": "list"}),
+        http.post("/client/submit", json={"command": "LIST", "prefix": "room/"}),
+    ):
+        assert (refused.status_code, "prefix" in refused.json()["detail"]) == (400, True)
+
+
+def test_a_cache_buster_changes_nothing(http) -> None:
+    for key in "door", "room/attic":
+        assert http.put(f"/v1/kv/{key}?_=1", content="21").status_code == 200
+    items = http.get("/v1/kv?prefix=room/&_=1799416800").json()["items"]
+    assert [item["key"] for item in items] == ["room/attic"]
+
+
+@pytest.mark.parametrize("path", MONITORED)
+def test_a_monitor_may_add_its_own_parameters(http, path) -> None:
+    assert http.get(f"{path}?uptime_kuma_cachebuster=x").status_code == http.get(path).status_code
 
 
 @pytest.mark.parametrize("command", ["DEL", "DEL ''", 'DELETE ""'])
