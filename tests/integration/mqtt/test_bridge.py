@@ -437,6 +437,28 @@ def test_the_health_is_that_of_the_command(make_cluster, tmp_path, release):  # 
         home.wait_for_topics({HEALTH: b"ok"})
 
 
+def test_a_broker_that_lost_its_power_has_no_status_that_stays(home, tmp_path):
+    settings = "persistence true", f"persistence_location {tmp_path}/"
+    home.broker.start(*settings)
+    bridge = home.bridge()
+    home.wait_for_topics({HEALTH: b"ok", STATUS: b"online"})
+    home.broker.program.process.send_signal(signal.SIGUSR1)
+    wait_until((tmp_path / "mosquitto.db").exists, "the broker has saved its topics")
+    home.broker.program.kill()
+    bridge.kill()
+    home.broker.start(*settings)
+    with home.subscriber() as subscriber:
+        saved = {one.topic: one.properties for one in subscriber.messages}
+    assert all(0 < saved[topic].MessageExpiryInterval <= 120 for topic in (STATUS, HEALTH))
+
+
+def test_the_entities_of_the_manual_forget_a_deleted_key():
+    """Home Assistant ignores an empty payload, and takes the text None for an unknown state."""
+    [text] = blocks("docs/MQTT.md", "yaml", "number:")
+    entities = [entity for one in yaml.safe_load(text)["mqtt"] for entity in one.values()]
+    assert [entity["value_template"] for entity in entities] == 2 * ["{{ value or None }}"]
+
+
 def test_the_number_of_the_manual_changes_the_set_point_of_the_thermostat(home):
     [text] = blocks("docs/MQTT.md", "yaml", "number:")
     [number] = [one["number"] for one in yaml.safe_load(text)["mqtt"] if "number" in one]
