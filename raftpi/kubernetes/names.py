@@ -26,6 +26,8 @@ ADMIN_KEY, TRUSTED, RIGHTS, WEB_TOKENS = (
     "rights.toml",
     "web-tokens.toml",
 )
+# The entry of that Secret with the public keys of removed clients. Only the Job reads it.
+REMOVED_CLIENTS = "removed-clients.toml"
 # The key of a client, in its Secret and in /etc/raftpi.
 CLIENT_KEY = "client.key"
 # The entry of the ConfigMap NAME that says which cluster serves.

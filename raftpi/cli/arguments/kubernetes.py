@@ -47,9 +47,10 @@ def _add_offline(actions: Commands) -> None:
 
 KEYS = """\
 Make the node keys, client keys and tokens that the Secrets lack, and give
-access to exactly those in --access. No existing key or token is replaced; to
-get a new one, delete its Secret or entry first. A node restarts when its new
-node key reaches its pod, and its clients then need the new trusted.toml.
+access to exactly those in --access. What this command has made for others is
+destroyed. No other key or token is replaced; to get a new one, delete its
+Secret or entry first. A node restarts when its new node key reaches its pod,
+and its clients then need the new trusted.toml.
 RAFTPI_KUBERNETES_NAME names the StatefulSet, and RAFTPI_KUBERNETES_DOMAIN
 begins with the namespace."""
 

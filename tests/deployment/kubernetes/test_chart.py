@@ -353,18 +353,31 @@ def test_when_all_volumes_are_lost_no_cluster_is_founded_and_the_backup_restores
 
 
 @pytest.mark.soak
-def test_helm_rollback_says_that_a_removed_token_is_new(kubernetes):
+def test_helm_rollback_brings_no_removed_key_or_token_back(kubernetes):
     def helm(*words):
         done = kubernetes.sandbox.attempt("helm", *words)
         assert done.returncode == 0, done.stderr
         return done.stderr
 
+    def entries(secret):
+        return kubernetes.get(f"{API}/secrets/back-raftpi-{secret}")["data"]
+
     warning = "warning: new tokens in the Secret back-raftpi-tokens: read."
     assert "warning: new" not in helm("install", "back", CHART, *ONLY_KEYS)
-    helm("upgrade", "back", CHART, *ONLY_KEYS, "--set=tokens.read=null")
+    old_key = entries("client-app")["client.key"]
+    helm("upgrade", "back", CHART, *ONLY_KEYS, "--set=tokens.read=null,clients.app=null")
+    assert list(entries("client-app")) == ["trusted.toml"]
     assert warning in helm("rollback", "back")
+    assert entries("client-app")["client.key"] != old_key
     jobs = "app.kubernetes.io/instance=back,app.kubernetes.io/component=keys"
     assert warning in kubernetes.sandbox.run("kubectl", "logs", "--tail=-1", "-l", jobs)
+
+    # A rollback removes the client too, with a Role that was made before the client existed.
+    helm("upgrade", "back", CHART, *ONLY_KEYS, "--set=clients.guest.role=ordinary")
+    old_key = entries("client-guest")["client.key"]
+    helm("rollback", "back")
+    helm("rollback", "back")
+    assert entries("client-guest")["client.key"] != old_key
 
 
 @pytest.mark.soak

@@ -167,7 +167,11 @@ def test_the_owner_is_warned_of_exactly_the_new_keys_and_tokens(fake_api):
     assert warnings() == []
     before = secret_entries(fake_api)
     assert warnings(replicas=5, clients={}, tokens=TOKENS | {"read": None}) == []
-    assert warnings() == ["warning: new tokens in the Secret kv-tokens: read"]
+    assert warnings() == [
+        "warning: new keys in the Secret kv-client-app: client.key",
+        "warning: new keys in the Secret kv-client-attic: client.key",
+        "warning: new tokens in the Secret kv-tokens: read",
+    ]
     assert secret_entries(fake_api)["kv-tokens", "read"] != before["kv-tokens", "read"]
     del fake_api.objects["secrets", "kv-client-app"]
     del fake_api.objects["secrets", "kv-keys"]["data"]["node-1.key"]
@@ -175,6 +179,59 @@ def test_the_owner_is_warned_of_exactly_the_new_keys_and_tokens(fake_api):
         "warning: new keys in the Secret kv-client-app: client.key",
         "warning: new keys in the Secret kv-keys: node-1.key",
     ]
+
+
+def public_of(root, client):
+    return load_client_key(root / f"kv-client-{client}/client.key").pair.public
+
+
+def has_access(root, public):
+    is_trusted = read_trust(root / "kv-keys/trusted.toml").user_of(public) != ""
+    return is_trusted or public in read_rights(root / "kv-keys/rights.toml")
+
+
+@pytest.mark.parametrize("name", CLIENTS)
+@pytest.mark.parametrize("has_own_key", [False, True], ids=["removed", "with its own key"])
+def test_the_key_of_a_removed_client_is_destroyed(fake_api, mounted, name, has_own_key):
+    """So the Job of 0.10.0, which trusts any key in the Secret, cannot bring it back either."""
+    run(fake_api.client())
+    old, before = public_of(mounted(), name), secret_entries(fake_api)
+    own = CLIENTS[name] | {"public": make_key_pair().public}
+    clients = CLIENTS | {name: own if has_own_key else None}
+    said = run(fake_api.client(), clients=clients)
+    assert said[0] == f"destroyed the key of a removed client in the Secret kv-client-{name}"
+    del before[f"kv-client-{name}", "client.key"]
+    assert secret_entries(fake_api) == before
+    assert run(fake_api.client(), clients=clients) == []
+    run(fake_api.client())
+    check_complete(root := mounted())
+    assert not has_access(root, old)
+    assert run(fake_api.client()) == []
+
+
+def test_a_key_that_the_job_may_not_destroy_does_not_return(fake_api, mounted):
+    """After `helm template`, the Job's Role names only the clients in the values."""
+    run(fake_api.client())
+    old, answer = public_of(mounted(), "app"), fake_api.answer
+    fake_api.answer = lambda method, path, *rest: (
+        (403, "forbidden") if path.endswith("kv-client-app") else answer(method, path, *rest)
+    )
+    for _ in range(2):
+        run(fake_api.client(), clients={"attic": ATTIC})
+    assert public_of(mounted(), "app") == old
+    fake_api.answer = answer
+    run(fake_api.client())
+    check_complete(root := mounted())
+    assert not has_access(root, old)
+
+
+def test_keys_of_the_owner_are_not_destroyed(fake_api, mounted):
+    run(fake_api.client())
+    before = secret_entries(fake_api)
+    del fake_api.objects["secrets", "kv-client-attic"]["metadata"]["labels"]
+    taken_over = {"role": "ordinary", "public": public_of(mounted(), "app")}
+    run(fake_api.client(), clients={"app": taken_over})
+    assert secret_entries(fake_api) == before
 
 
 def test_a_damaged_key_is_named_and_stays(fake_api):

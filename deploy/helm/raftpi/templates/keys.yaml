@@ -37,6 +37,12 @@ rules:
       {{- range $client, $_ := .Values.clients }}
       - {{ $name }}-client-{{ $client }}
       {{- end }}
+      {{- /* The Job destroys the keys of clients that are no longer in the values. */}}
+      {{- range (lookup "v1" "Secret" .Release.Namespace "").items }}
+      {{- if hasPrefix (print $name "-client-") .metadata.name }}
+      - {{ .metadata.name }}
+      {{- end }}
+      {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
