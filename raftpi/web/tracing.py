@@ -20,6 +20,7 @@ from raftpi.client import AsyncClient
 from raftpi.errors import ConfigurationError, RaftpiError
 from raftpi.status import EntryTimes
 from raftpi.system import clock
+from raftpi.system.extras import install_advice
 from raftpi.web.endpoint import NODE_READINESS
 
 if TYPE_CHECKING:
@@ -70,8 +71,9 @@ def with_traces(app: ASGIApp, client: AsyncClient, node_name: str) -> ASGIApp:
         return Tracing(app, client, _provider(exporter, node_name))
     except ImportError as error:
         raise ConfigurationError(
-            f"a package for tracing is missing ({error}). In a clone of the repository, run: "
-            f"pip install -e '.[otel]'; or turn tracing off with {EXPORTER}=none"
+            f"a package for tracing is missing ({error}); {EXPORTER}=none turns tracing off. "
+            # uv keeps only the extras that are named, and the gateway needs the first.
+            + install_advice("demo,otel")
         ) from error
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.output import print_json, print_line
 from raftpi.cli.parser import USUAL_COLUMNS
 from raftpi.errors import ConfigurationError
+from raftpi.system.extras import install_advice
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -32,7 +33,7 @@ def web(arguments: "Namespace") -> int:
         raise ConfigurationError(
             f"the gateway needs the Python module {error.name}. On a board: sudo apt install "
             "python3-starlette python3-uvicorn python3-prometheus-client python3-zmq "
-            "python3-msgpack. In a clone of the repository: pip install -e '.[demo]'"
+            f"python3-msgpack. {install_advice('demo')}"
         ) from error
 
     return run(arguments.config, arguments.listen)

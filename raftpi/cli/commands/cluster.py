@@ -21,6 +21,7 @@ from raftpi.local_cluster.cluster import (
     wait_for_gateways,
 )
 from raftpi.system.durations import plain_number
+from raftpi.system.extras import install_advice
 from raftpi.system.paths import quoted
 
 if TYPE_CHECKING:
@@ -122,9 +123,7 @@ def _explain_missing_dashboard(cluster: LocalCluster) -> None:
             "were installed. A new cluster has one"
         )
     else:
-        print_note(
-            "no dashboard: its packages are missing. In the clone, run: pip install -e '.[demo]'"
-        )
+        print_note(f"no dashboard: its packages are missing. {install_advice('demo')}")
     if first.http:
         print_note(f"then repeat this command, and open {first.http}")
     else:

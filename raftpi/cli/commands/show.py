@@ -10,6 +10,7 @@ from raftpi.cli.output import print_json, print_line
 from raftpi.demo import has_web, on_a_terminal, require_packages
 from raftpi.demo.observer import TIMEOUT_S
 from raftpi.errors import RaftpiError
+from raftpi.system.extras import install_advice
 
 if TYPE_CHECKING:
     from raftpi.client import Client
@@ -49,7 +50,7 @@ def _start_dashboard(client: "Client", endpoints: Sequence[str], stack: ExitStac
     """
     members = client.members()
     if not has_web():
-        return "No dashboard: its packages are missing. In the clone: pip install -e '.[demo]'"
+        return f"No dashboard: its packages are missing. {install_advice('demo')}"
     try:
         from raftpi.web.laptop import LaptopGateway
 

@@ -208,7 +208,7 @@ def test_an_unknown_exporter_and_missing_packages_are_reported(
         with_traces(failing, client, "pi1")
     monkeypatch.setenv("OTEL_TRACES_EXPORTER", "otlp")
     monkeypatch.setitem(sys.modules, "opentelemetry.sdk.resources", None)
-    with pytest.raises(ConfigurationError, match=r"'\.\[otel\]'"):
+    with pytest.raises(ConfigurationError, match=r"'\.\[demo,otel\]'"):
         with_traces(failing, client, "pi1")
 
 
