@@ -11,6 +11,7 @@ If the board that heats fails, another one continues. If a sensor is silent, the
 import argparse
 import asyncio
 import random
+import signal
 import socket
 from contextlib import suppress
 from statistics import mean
@@ -91,6 +92,10 @@ async def main() -> None:
     parser.add_argument("--board", default=socket.gethostname(), help="name of this board")
     parser.add_argument("--ttl", type=float, default=10, help="seconds until others take over")
     options = parser.parse_args()
+    # Then `systemctl stop` releases the lock, and the next board need not wait for the TTL.
+    program = asyncio.current_task()
+    assert program is not None
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, program.cancel)
     values: dict[str, str] = {}
     async with AsyncClient() as client, asyncio.TaskGroup() as tasks:
         tasks.create_task(measure(client, options.board, options.ttl))
@@ -101,4 +106,5 @@ async def main() -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    with suppress(asyncio.CancelledError, KeyboardInterrupt):
+        asyncio.run(main())

@@ -7,6 +7,7 @@ A command is a UDP packet with the state, the token of the lock and the name of 
 and does not know yet that another one has taken over. Everybody in the network can send commands.
 """
 
+import signal
 import socket
 import sys
 
@@ -18,7 +19,7 @@ def switch(is_on: bool) -> None:
     """Replace this by your hardware, such as `relay.value = is_on` with gpiozero."""
 
 
-def main() -> None:
+def obey_commands() -> None:
     """Print each change, and each command that is refused."""
     host, _, port = sys.argv[1].rpartition(":")
     newest, last = 0, ""
@@ -41,6 +42,15 @@ def main() -> None:
             if line != last:
                 print(line, flush=True)
                 last = line
+
+
+def main() -> None:
+    """Obey the commands, and switch the heater off at the end."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    try:
+        obey_commands()
+    finally:
+        switch(False)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ Each change writes the whole queue. That is fine for some hundred jobs.
 """
 
 import argparse
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -108,6 +109,8 @@ def main() -> None:
         if arguments.command == "add":
             add(client, arguments.names)
             return
+        # Then the lease ends with the worker, and another one gets its job immediately.
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
         while True:
             try:
                 with client.lease(TTL_S) as lease:

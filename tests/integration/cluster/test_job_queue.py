@@ -2,7 +2,6 @@
 
 import os
 import runpy
-import signal
 import subprocess
 import sys
 
@@ -50,7 +49,7 @@ def test_four_workers_run_each_job_once_while_leaders_are_killed(three, tmp_path
         codes = [worker.wait() for worker in workers]
     assert sorted(started()) == sorted(added)
     assert all(output.read_text() for output in outputs)
-    assert codes == 4 * [-signal.SIGTERM]
+    assert codes == 4 * [0]
 
 
 def test_steps_can_be_repeated_and_the_job_of_a_dead_worker_goes_to_another(request) -> None:

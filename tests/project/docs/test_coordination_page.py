@@ -78,7 +78,7 @@ def test_the_first_watch_and_the_first_lock_survive_a_lost_quorum(tmp_path) -> N
             wait_for_line(lock_log, "trying again")
             assert lock_log.read_text().splitlines()[:2] == ["heater on", "heater off"]
 
-            # The history holds 3 MiB, so the paused watch learns of the deletion only by a reset.
+            # The watch buffer holds 3 MiB, so only a reset tells the paused watch of the deletion.
             watcher.send_signal(signal.SIGSTOP)
             nodes.heal()
             client.delete("room/attic")
@@ -90,3 +90,16 @@ def test_the_first_watch_and_the_first_lock_survive_a_lost_quorum(tmp_path) -> N
             wait_for_line(lock_log, "heater on")
             (after,) = client.locks()
             assert after.token > before.token
+
+
+@pytest.mark.slow
+def test_the_work_of_the_asyncio_program_ends_when_the_lock_is_lost(tmp_path) -> None:
+    log = tmp_path / "log"
+    with closing(Nodes(tmp_path / "cluster")) as nodes, Client(nodes.endpoints, 30) as client:
+        nodes.heal()
+        with first_program("AsyncClient()", nodes, log):
+            wait_for_line(log, "heater on")
+            client.expire_lease(client.locks()[0].lease)
+            wait_until(lambda: log.read_text().count("heater on") == 2, "it heats again", 90)
+    said = [line.partition(":")[0] for line in log.read_text().splitlines()]
+    assert said == ["heater on", "heater off", "trying again", "heater on"]

@@ -32,8 +32,8 @@ BLOCKS = {
 }
 # tests/integration/firmware runs this block, on MicroPython.
 (FOR_MICROPYTHON,) = blocks("docs/MICROCONTROLLERS.md", "python")
-# test_coordination_page.py runs these programs, which end only when they are killed.
-ENDLESS_PROGRAMS = blocks("docs/COORDINATION.md", "python", "with Client()")
+# test_coordination_page.py runs these programs, which end only by a signal.
+ENDLESS_PROGRAMS = blocks("docs/COORDINATION.md", "python", "Client() as client")
 RUN_ELSEWHERE = (RUN_BY_PYTEST, FOR_MICROPYTHON, *ENDLESS_PROGRAMS)
 # test_readme_program.py runs this block, which never ends.
 (CONTROLLER,) = blocks("README.md", "python")
