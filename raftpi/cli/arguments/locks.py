@@ -44,7 +44,8 @@ Run COMMAND unless it has succeeded on any board since the last time of
 now and then in between, for a run that was missed or has failed.
 
 A new job waits for its first time, which the first call prints. That call runs
-COMMAND only if a time has passed within the last 17 minutes.
+COMMAND only if a time has passed within the last 17 minutes, and so does the
+first call with another calendar. Times during a stop are skipped.
 
 While COMMAND runs, all other calls wait, and one takes over if it fails.
 There are three attempts for each time, the last usually in a call after ten
