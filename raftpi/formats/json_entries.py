@@ -9,6 +9,11 @@ def entry_document(key: bytes, value: bytes, revision: int) -> dict[str, object]
     return {**json_text("key", key), **json_text("value", value), "revision": revision}
 
 
+def lease_mark(*, is_leased: bool) -> dict[str, object]:
+    """Return the field of an entry whose key has a TTL or a lease, which a copy would lose."""
+    return {"leased": True} if is_leased else {}
+
+
 def json_text(name: str, data: bytes) -> dict[str, object]:
     """Return {name: text}, or {name: null, name_base64: …} for bytes that are not UTF-8."""
     try:

@@ -16,15 +16,26 @@ from raftpi.client.core.key_value_calls import Entry
 from raftpi.client.core.leader_requests import PlainCall, ReadCall
 from raftpi.client.core.watch_calls import current_revision
 from raftpi.command import List, unpack_rows
-from raftpi.coordination import KeyChange, Watched, unpack_watched
+from raftpi.coordination import KeyChange, LeasedKey, Watched, unpack_state_page, unpack_watched
 from raftpi.errors import Refused, Timeout, Unavailable
 from raftpi.system.durations import plain_number
 from raftpi.text import Text, to_bytes
-from raftpi.transport.client_protocol import WATCH_KEYS, WatchRequest
+from raftpi.transport.client_protocol import (
+    WATCH_KEYS,
+    WATCH_KEYS_WITH_LEASES,
+    StateRequest,
+    WatchRequest,
+)
 
 PAGE_COUNT = 1000
 # How often a list begins, if the leader lacks the changes or the cluster is replaced.
 ATTEMPT_COUNT = 3
+
+
+class LeasedEntry(Entry):
+    """An entry whose key has a TTL or a lease."""
+
+    __slots__ = ()
 
 
 class Page(NamedTuple):
@@ -89,6 +100,30 @@ def list_page(
     return Page(entries, entries[-1].key if more and entries else None, reply.index)
 
 
+def page_with_leases(caller: Caller, prefix: bytes, after: bytes, timeout_us: int) -> Steps[Page]:
+    """Do the same as `list_page` in two requests. A key of a lease comes as a `LeasedEntry`."""
+    until_us = caller.now_us() + timeout_us
+    request = StateRequest(
+        request_id=0,
+        kind=WATCH_KEYS_WITH_LEASES,
+        prefix=prefix,
+        exact=False,
+        after_name=after,
+        revision=(yield from current_revision(caller, timeout_us)),
+    )
+    call = PlainCall(lambda request_id: replace(request, request_id=request_id))
+    reply, _ = yield from caller.ask_leader(call, max(0, until_us - caller.now_us()))
+    page = unpack_state_page(reply.body)
+    entries = [
+        (LeasedEntry if isinstance(one, LeasedKey) else Entry)(
+            key=one.key, value=one.value, revision=one.revision
+        )
+        for one in page.keys
+        if one.value is not None
+    ]
+    return Page(entries, entries[-1].key if page.has_more and entries else None, page.revision)
+
+
 def list_all(
     caller: Caller, prefix: Text, timeout_us: int, page_count: int = PAGE_COUNT
 ) -> Steps[list[Entry]]:
@@ -113,14 +148,27 @@ def list_into(
     keys: ListedKeys,
     timeout_us: Callable[[], int],
     page_count: int = PAGE_COUNT,
+    *,
+    with_leases: bool = False,
 ) -> Steps[None]:
     """Collect all keys with a prefix, as they were at one moment.
 
     `timeout_us` returns the time for the next request. Raises Refused if the writes between two
-    pages do not fit into the leader's history.
+    pages do not fit into the leader's watch buffer. `with_leases`: a key of a lease comes as a
+    `LeasedEntry` or a `LeasedKey`, and the nodes choose the size of the pages.
     """
+
+    def read_page(after: bytes) -> Steps[Page]:
+        if with_leases:
+            return page_with_leases(caller, prefix, after, timeout_us())
+        return list_page(caller, prefix, after, timeout_us(), page_count)
+
+    def read_changes(revision: int) -> Steps[Watched]:
+        kind = WATCH_KEYS_WITH_LEASES if with_leases else WATCH_KEYS
+        return _changes_after(caller, kind, prefix, revision, timeout_us())
+
     for _ in range(ATTEMPT_COUNT):
-        if (yield from _try_to_list(caller, prefix, keys, timeout_us, page_count)):
+        if (yield from _try_to_list(caller, keys, read_page, read_changes, timeout_us)):
             return
         debug("retries", "trying again: the changes since the start of a list are unknown")
         keys.clear()
@@ -131,21 +179,25 @@ def list_into(
 
 
 def _try_to_list(
-    caller: Caller, prefix: bytes, keys: ListedKeys, timeout_us: Callable[[], int], page_count: int
+    caller: Caller,
+    keys: ListedKeys,
+    read_page: Callable[[bytes], Steps[Page]],
+    read_changes: Callable[[int], Steps[Watched]],
+    timeout_us: Callable[[], int],
 ) -> Steps[bool]:
     """Make one attempt. Return False if it has missed changes."""
-    page = yield from list_page(caller, prefix, b"", timeout_us(), page_count)
+    page = yield from read_page(b"")
     keys.extend(page.entries)
     # `keys` has all changes up to `revision`, and some later ones.
     epoch, revision = caller.epoch, page.revision
     while page.last_key is not None:
-        page = yield from list_page(caller, prefix, page.last_key, timeout_us(), page_count)
+        page = yield from read_page(page.last_key)
         keys.extend(page.entries)
         wanted = page.revision
         if page.last_key is None:  # any page may be newer than its reply says, but not than this
             wanted = yield from current_revision(caller, timeout_us())
         while revision < wanted and caller.epoch is epoch:
-            watched = yield from _changes_after(caller, prefix, revision, timeout_us())
+            watched = yield from read_changes(revision)
             if watched.is_reset:
                 return False
             for change in watched.keys:
@@ -159,9 +211,11 @@ def _try_to_list(
     return True
 
 
-def _changes_after(caller: Caller, prefix: bytes, revision: int, timeout_us: int) -> Steps[Watched]:
+def _changes_after(
+    caller: Caller, kind: int, prefix: bytes, revision: int, timeout_us: int
+) -> Steps[Watched]:
     request = WatchRequest(
-        request_id=0, kind=WATCH_KEYS, prefix=prefix, exact=False, after=revision, wait_ms=0
+        request_id=0, kind=kind, prefix=prefix, exact=False, after=revision, wait_ms=0
     )
     call = PlainCall(lambda request_id: replace(request, request_id=request_id))
     reply, _ = yield from caller.ask_leader(call, max(0, timeout_us))

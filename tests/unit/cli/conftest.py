@@ -6,6 +6,7 @@ import pytest
 
 from raftpi.cli.main import main
 from raftpi.recovery import presence
+from tests.support.fake_caller import FakeCaller
 from tests.support.fake_client import FakeClient
 
 Run = Callable[..., tuple[int, str, str]]
@@ -14,6 +15,7 @@ Run = Callable[..., tuple[int, str, str]]
 @pytest.fixture
 def client(monkeypatch: pytest.MonkeyPatch) -> FakeClient:
     fake = FakeClient()
+    fake._pool = FakeCaller(fake)
     monkeypatch.setattr("raftpi.cli.connection.open_client", fake.open)
     # The endpoints below are not ours: nothing may connect to them.
     monkeypatch.setattr("raftpi.cli.wrong_port.explain", lambda problem, endpoints: problem)
