@@ -30,7 +30,15 @@ from raftpi.storage.real_disk import RealDisk
 from raftpi.storage.scrub import ScrubbedStore
 from raftpi.system import clock
 from raftpi.system.systemd import SystemdNotifier
-from raftpi.transport.client_protocol import CallerRole, Reply, Request, pack_request, unpack_reply
+from raftpi.transport.client_protocol import (
+    CallerRole,
+    Reply,
+    Request,
+    is_for_one_cluster,
+    pack_request,
+    unpack_reply,
+    with_cluster_id,
+)
 from raftpi.transport.peer_protocol import PeerFrame
 
 NODE_IDS = (1, 2, 3)
@@ -119,6 +127,12 @@ class Board:
     def publish(self, _data: bytes) -> None:
         pass
 
+    def named(self, frame: bytes) -> bytes:
+        """Return a packed request with the id of this node's cluster, if it needs one."""
+        configuration = self.node.configuration
+        cluster_id = configuration.cluster_id if configuration else 0
+        return with_cluster_id(frame, cluster_id) if is_for_one_cluster(frame) else frame
+
     @property
     def next_turn_us(self) -> int:
         return 0 if self.loop.frames or self.arrived or not self.disk.is_idle else self.due_us
@@ -195,8 +209,9 @@ class Cluster:
         self, requests: Iterable[Request], role: CallerRole | Rights = CallerRole.LOCAL
     ) -> int:
         """Let all requests arrive at the leader at once. Return their number."""
-        frames = [(b"client", pack_request(request), role) for request in requests]
-        self.settle().arrived.extend(frames)
+        leader = self.settle()
+        frames = [(b"client", leader.named(pack_request(request)), role) for request in requests]
+        leader.arrived.extend(frames)
         gc.collect(1)  # so that no turn visits the objects of the clients
         return len(frames)
 

@@ -143,7 +143,7 @@ def first_index(known_index: int, random_number: int, date_s: float = 0) -> int:
     one, unless that had more than INDEXES_PER_S entries a second on average.
 
     `date_s` is in seconds since 1970, or 0 if it is unknown. Without a usable date, the place is a
-    random one in the first half of the step, as with 0.9.0. All dates are above that half.
+    random one in the first half of the step. All dates are above that half.
 
     Raises Refused if revisions would come close to the end of JavaScript's exact numbers.
     """

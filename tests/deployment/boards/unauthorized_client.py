@@ -26,6 +26,7 @@ from raftpi.transport.client_protocol import (
     StatusRequest,
     TransferRequest,
     pack_request,
+    with_cluster_id,
 )
 from raftpi.transport.curve_client import encrypt_client
 from raftpi.transport.keys import KeyPair, make_key_pair, read_key, read_trust
@@ -76,7 +77,7 @@ def main(words: Sequence[str]) -> int:
         ]
         client.connect_and_send(number, f"tcp://{address}:{PEER}", zmq.DEALER, frames)
         client.connect_and_send(
-            number, f"tcp://{address}:{CLIENT}", zmq.DEALER, client_requests(number)
+            number, f"tcp://{address}:{CLIENT}", zmq.DEALER, client_requests(arguments.cluster_id)
         )
         client.connect_and_send(number, f"tcp://{address}:{STATUS}", zmq.SUB, [])
     print(json.dumps(client.count_answers()))
@@ -159,15 +160,15 @@ def forged_messages(sender: int, receiver: int) -> list[Message]:
     ]
 
 
-def client_requests(node_id: int) -> list[bytes]:
+def client_requests(cluster_id: int) -> list[bytes]:
     """Return requests of ordinary clients, and those that need an admin."""
     stamp = Stamp(session_id=4711, sequence=1, first_pending=1, began_index=0)
     put = pack_command(stamp, Put(key=b"client", value=b"was here"))
     return [
         pack_request(DiscoverRequest(request_id=1)),
         pack_request(StatusRequest(request_id=2)),
-        pack_request(CommandRequest(request_id=3, command=put)),
-        pack_request(TransferRequest(request_id=4, target=0)),
+        with_cluster_id(pack_request(CommandRequest(request_id=3, command=put)), cluster_id),
+        with_cluster_id(pack_request(TransferRequest(request_id=4, target=0)), cluster_id),
         pack_request(IdentifyRequest(request_id=5, duration_ms=60_000)),
         pack_request(
             FaultRequest(

@@ -48,6 +48,7 @@ from raftpi.raft.messages import (
 from raftpi.status import NodeStatus
 from raftpi.storage.real_disk import RealDisk
 from raftpi.transport.client_protocol import (
+    Addressee,
     CommandRequest,
     CrashRequest,
     DiscoverReply,
@@ -194,8 +195,8 @@ def _pack_with_cluster_id(request: Any) -> set[bytes]:
 
 
 def _unpack_in_cluster(data: bytes) -> Any:
-    request, is_refused = unpack_request_at(data, CLUSTER_ID)
-    return None if is_refused else request
+    request, addressee = unpack_request_at(data, CLUSTER_ID)
+    return request if addressee is Addressee.OWN else None
 
 
 def _pack_reply(reply: Any) -> set[bytes]:

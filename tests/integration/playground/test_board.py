@@ -32,9 +32,9 @@ from raftpi.transport.client_protocol import (
     Reply,
     Request,
     SuccessReply,
-    pack_request,
     unpack_reply,
 )
+from tests.support.request_frames import frame_for
 
 WAIT_US = 20_000_000
 # What one step takes.
@@ -151,7 +151,7 @@ class Page:
         return found[0]
 
     def send(self, node_id: int, request: Request) -> None:
-        data = JsBytes(pack_request(request))
+        data = JsBytes(frame_for(request, max(one.cluster_id for one in self.statuses.values())))
         board = self.boards[node_id]
         self.to(node_id, board, lambda board: board.receive_request("raftpi/test", data))
 

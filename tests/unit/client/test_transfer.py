@@ -8,7 +8,6 @@ from raftpi.errors import Refused
 from raftpi.status import PeerStatus
 from raftpi.transport.client_protocol import MembershipRequest, RejectedReply, TransferRequest
 
-# As nodes of 0.4.0 send them.
 UNFIT = "no transfer: the target still applies its log, or its disk is slow or full"
 NOBODY = "no transfer: no other healthy voter has answered recently"
 

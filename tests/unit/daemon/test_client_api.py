@@ -1,5 +1,6 @@
 """Requests of clients and the replies to them."""
 
+from dataclasses import replace
 from random import Random
 from typing import cast
 
@@ -35,12 +36,14 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
     TransferRequest,
     UnknownOutcomeReply,
+    pack_probe,
     pack_request,
     unpack_held_log,
     unpack_reply,
 )
 from raftpi.transport.client_socket import ClientSocket
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.support.request_frames import frame_for
 
 MEMBERS = "\n".join(
     f'[[member]]\nid = {i}\nname = "pi{i}"\npeer = "tcp://127.0.0.1:{7100 + i}"\n'
@@ -82,7 +85,7 @@ class Front:
         self.cluster.advance(self.cluster.boards[self.node_id])
 
     def call(self, request: Request, *, standing: CallerRole = CallerRole.LOCAL) -> Reply:
-        return self.call_with(pack_request(request), standing=standing)
+        return self.call_with(frame_for(request, self.cluster_id), standing=standing)
 
     def call_with(self, data: bytes, *, standing: CallerRole = CallerRole.LOCAL) -> Reply:
         self.send(data, standing=standing)
@@ -133,6 +136,28 @@ def test_fields_that_a_newer_client_adds_are_ignored() -> None:
         reply = front.call_with(data)
         assert isinstance(reply, SuccessReply)
         assert reply.request_id == request.request_id
+
+
+@pytest.mark.parametrize("make_front", [leader_front, follower_front])
+def test_a_library_that_names_no_cluster_is_told_to_upgrade(make_front) -> None:
+    front = make_front(17)
+    log = front.cluster.node(front.node_id).raft.state.log
+    last_index = log.last_index
+    for request in (
+        CommandRequest(request_id=7, command=COMMAND),
+        QueryRequest(request_id=8, query=pack_query(Get(key=b"k"))),
+        TransferRequest(request_id=9, target=0),
+    ):
+        reply = front.call_with(pack_request(request))
+        assert reply == RejectedReply(request_id=request.request_id, reason=reply.reason)
+        assert "older than 0.10.0" in reply.reason
+    assert log.last_index == last_index
+
+
+def test_a_probe_is_answered_like_the_question_who_leads() -> None:
+    front = follower_front(17)
+    answer = front.call(DiscoverRequest(request_id=7))
+    assert front.call_with(pack_probe(7)) == replace(answer, is_refusal=True)
 
 
 def test_a_follower_redirects() -> None:

@@ -34,7 +34,9 @@ class Links:
     def put(self):
         self._put_count += 1
         request = CommandRequest(request_id=self._put_count, command=put(self._put_count))
-        self.leader.arrived.append((b"client", pack_request(request), CallerRole.LOCAL))
+        self.leader.arrived.append(
+            (b"client", self.leader.named(pack_request(request)), CallerRole.LOCAL)
+        )
 
     def run(self, duration_s):
         until_us = self.cluster.now_us + duration_s * S

@@ -27,9 +27,9 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
     UpgradeRequest,
     WatchRequest,
-    pack_request,
 )
 from raftpi.verification.sim.cluster import VirtualCluster
+from tests.support.request_frames import frame_for
 from tests.unit.daemon.test_client_api import Front
 from tests.unit.node.coordination import new_cluster
 
@@ -76,7 +76,7 @@ def test_a_watch_waits_for_a_minute_at_most() -> None:
     front = new_front(2)
     began_us = front.cluster.now_us
     after = front.cluster.node(front.node_id).applied_index
-    front.send(pack_request(watch(after=after, wait_ms=10**9)))
+    front.send(frame_for(watch(after=after, wait_ms=10**9), front.cluster_id))
     board = front.cluster.boards[front.node_id]
     assert front.cluster.run_until(lambda: bool(board.outcomes), 70_000_000)
     assert 59_000_000 < front.cluster.now_us - began_us < 61_000_000
@@ -132,9 +132,8 @@ def test_the_status_counts_leases_locks_and_watches() -> None:
     front = new_front(9)
     run(front, Transaction(ttl_ms=10_000))
     run(front, Transaction(ttl_ms=10_000), 2)
-    front.send(
-        pack_request(watch(after=front.cluster.node(front.node_id).applied_index, wait_ms=9_000))
-    )
+    after = front.cluster.node(front.node_id).applied_index
+    front.send(frame_for(watch(after=after, wait_ms=9_000), front.cluster_id))
     reply = front.call(StatusRequest(request_id=1))
     assert isinstance(reply, SuccessReply)
     status = unpack_status(reply.body)

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from raftpi.errors import ProtocolError
 from raftpi.transport import client_protocol
 from raftpi.transport.client_protocol import (
+    Addressee,
     HeldLog,
     Reply,
     Request,
@@ -22,6 +23,7 @@ from raftpi.transport.client_protocol import (
     unpack_reply,
     unpack_request,
 )
+from tests.support.request_frames import frame_for
 
 WATCH = client_protocol.WatchRequest(
     request_id=1, kind=0, prefix=b"", exact=False, after=0, wait_ms=0
@@ -102,11 +104,20 @@ def test_a_request_is_unpacked_as_it_was_packed(request: Request) -> None:
 @pytest.mark.parametrize("named", [0, 1, 2**64 - 1])
 def test_the_cluster_id_follows_all_other_fields(request_: Request, named: int) -> None:
     frame = client_protocol.with_cluster_id(pack_request(request_), named)
-    assert client_protocol.unpack_request_at(frame, named) == (request_, False)
+    assert client_protocol.unpack_request_at(frame, named) == (request_, Addressee.OWN)
     for other in (7, None):  # None: a node without data
-        assert client_protocol.unpack_request_at(frame, other) == (request_, True)
+        assert client_protocol.unpack_request_at(frame, other) == (request_, Addressee.OTHER)
         assert unpack_frequent_requests([frame], other) == [None]
     assert unpack_frequent_requests([frame], named) == [frequent_request_in(frame)]
+    unnamed = pack_request(request_)
+    assert client_protocol.unpack_request_at(unnamed, named) == (request_, Addressee.UNNAMED)
+    assert unpack_frequent_requests([unnamed], named) == [None]
+
+
+@pytest.mark.parametrize("request_id", [1, 70_000, 2**62 + 1])
+def test_a_probe_counts_as_a_question_who_leads_and_a_watch_does_not(request_id: int) -> None:
+    assert client_protocol.is_discovery(client_protocol.pack_probe(request_id))
+    assert not client_protocol.is_discovery(frame_for(replace(WATCH, request_id=request_id), 0))
 
 
 def frequent_request_in(data: bytes) -> tuple[int, int, bytes] | None:
@@ -124,18 +135,19 @@ def frequent_request_in(data: bytes) -> tuple[int, int, bytes] | None:
 
 @given(
     st.lists(
-        requests.map(pack_request)
+        requests.map(lambda request: frame_for(request, 9))
         | st.tuples(
             st.sampled_from([1, 2, True]),
             st.sampled_from([1, 2, 3, 2.0, True]),
             st.integers(-1, 3) | garbage,
             st.binary() | garbage,
+            st.just(9),
         ).map(msgpack.packb)
         | st.binary()
     )
 )
 def test_the_fast_path_accepts_the_same_commands_and_queries(frames: list[bytes]) -> None:
-    assert unpack_frequent_requests(frames) == [frequent_request_in(data) for data in frames]
+    assert unpack_frequent_requests(frames, 9) == [frequent_request_in(data) for data in frames]
 
 
 @given(reported)
