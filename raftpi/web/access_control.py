@@ -9,8 +9,8 @@ let its own domain name point to the address of this board (DNS rebinding), whic
 header shows. So both are checked, even where no token is needed. The pages of
 `web.origins` are let in with a token.
 
-A token counts only in the Authorization header. Browsers would send a cookie to every port of the
-board, and so to other servers.
+A token counts only in the headers Raftpi-Token and Authorization. Browsers would send a cookie to
+every port of the board, and so to other servers.
 """
 
 import asyncio
@@ -65,8 +65,6 @@ HEADERS = {
     b"cross-origin-resource-policy": b"same-origin",
     b"cache-control": b"no-store",
 }
-# Release 0.9.0 has left the token in this cookie, for 30 days.
-OLD_COOKIE = b"raftpi_token="
 # An SVG image contains its own style. Everything else is forbidden.
 IMAGE_POLICY = b"default-src 'none'; style-src 'unsafe-inline'"
 
@@ -136,7 +134,6 @@ class AccessControl:
                 message["headers"] = self._add_headers(path, message.get("headers", []))
                 if self._origins:
                     message["headers"] += cors.response_headers(origin)
-                message["headers"] += _expire_old_cookie(headers)
             await send(message)
 
         if path == NODE_READINESS and method in READ_METHODS:
@@ -374,14 +371,14 @@ def _admit(scope: Scope, token: Token | None) -> None:
 
 
 def token_in_headers(headers: Mapping[bytes, bytes]) -> bytes:
-    """Return the token of `Authorization: Bearer` (RFC 6750), or b""."""
+    """Return the token of `Raftpi-Token`, or else of `Authorization: Bearer` (RFC 6750), or b"".
+
+    A proxy with a login of its own needs Authorization for that, and may pass it on.
+    """
+    if token := headers.get(b"raftpi-token", b"").strip():
+        return token
     scheme, _, token = headers.get(b"authorization", b"").partition(b" ")
     return token.strip() if scheme.lower() == b"bearer" else b""
-
-
-def _expire_old_cookie(headers: Mapping[bytes, bytes]) -> list[tuple[bytes, bytes]]:
-    has_cookie = OLD_COOKIE in headers.get(b"cookie", b"")
-    return [(b"set-cookie", OLD_COOKIE + b"; Path=/; Max-Age=0")] if has_cookie else []
 
 
 def _open_removed(config: Config) -> RemovedTokens | None:

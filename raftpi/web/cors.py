@@ -8,7 +8,7 @@ from collections.abc import Mapping
 PREFLIGHT_HEADERS = {
     b"access-control-allow-methods": b"GET, HEAD, POST, PUT, DELETE",
     b"access-control-allow-headers": b"Authorization, Cache-Control, Content-Type, If-Match, "
-    b"If-None-Match, Last-Event-ID, traceparent, tracestate",
+    b"If-None-Match, Last-Event-ID, Raftpi-Token, traceparent, tracestate",
     b"access-control-max-age": b"600",
 }
 EXPOSED = b"Content-Disposition, ETag, Raftpi-Revision, Retry-After, WWW-Authenticate"

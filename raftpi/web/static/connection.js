@@ -1,12 +1,12 @@
 // The connection to the gateway of a board: requests and live events.
 // The playground has a file of the same name, whose gateway runs in the browser.
-import { authorization, isLoginShown, showLogin } from './login.js';
+import { isLoginShown, isRefusal, showLogin, tokenHeader } from './login.js';
 
 /** Send a request with the user's token, and return the `Response`. `options` are those of `fetch`. */
 export async function send(path, options) {
   // The page of `raftpi show` is below a secret path.
-  const response = await fetch(`.${path}`, { ...options, headers: authorization() });
-  if (response.status === 401) showLogin();
+  const response = await fetch(`.${path}`, { ...options, headers: tokenHeader() });
+  if (isRefusal(response)) showLogin();
   return response;
 }
 

@@ -8,7 +8,11 @@ const INVALID = 'This token is not valid.';
 /** The token with which this page was loaded, or null. The page never shows the data of two tokens. */
 export const token = stored('token');
 
-export const authorization = (secret = token) => (secret ? { Authorization: `Bearer ${secret}` } : {});
+/** The header Authorization stays free for the password of a proxy. */
+export const tokenHeader = (secret = token) => (secret ? { 'Raftpi-Token': secret } : {});
+
+/** Whether the gateway has refused the token. A proxy that wants its password answers with the same status. */
+export const isRefusal = (response) => response?.status === 401 && response.headers.get('WWW-Authenticate') === 'Bearer';
 
 export function logOut() {
   store('token', null);
@@ -25,8 +29,8 @@ addEventListener('pageshow', reloadForNewToken);
 /** Store the token if the gateway accepts it. Return the reason if that fails, or ''. */
 async function tryToken(secret) {
   if (!/^[!-~]+$/.test(secret)) return INVALID; // it cannot be sent in a header
-  const response = await fetch('client/status', { headers: authorization(secret), signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => null);
-  if (response?.status === 401) return INVALID;
+  const response = await fetch('client/status', { headers: tokenHeader(secret), signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => null);
+  if (isRefusal(response)) return INVALID;
   if (!response?.ok) return 'The gateway does not answer. Try again.';
   return store('token', secret) ? '' : 'This browser does not let the page store the token. Allow cookies and site data for this address.';
 }

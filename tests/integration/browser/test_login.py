@@ -57,6 +57,20 @@ def test_a_removed_token_leaves_the_page_and_the_browser(site, visit):
     assert site.token not in json.dumps(visit.page.context.storage_state())
 
 
+def test_the_login_works_behind_a_proxy_that_asks_for_a_password(site, visit):
+    page, seen = visit.page, []
+    page.on("request", lambda request: seen.append(request.headers))
+    log_in(visit, site.token)
+    expect(page.locator("[data-health]")).to_be_visible()
+    assert [one for one in seen if one.get("raftpi-token") == site.token]
+    assert not [one for one in seen if "authorization" in one]
+
+    challenge = {"WWW-Authenticate": 'Basic realm="home"'}
+    page.route("**/v1/events", lambda route: route.fulfill(status=401, headers=challenge), times=1)
+    page.reload()
+    expect(page.locator("[data-health]")).to_be_visible()
+
+
 def test_a_server_on_another_port_receives_no_credential(site, visit):
     received = []
 
@@ -65,8 +79,6 @@ def test_a_server_on_another_port_receives_no_credential(site, visit):
         await HTMLResponse("<!doctype html><title>Service</title>")(scope, receive, send)
 
     page = visit.page
-    old_cookie = {"name": "raftpi_token", "value": site.token, "url": site.url, "httpOnly": True}
-    page.context.add_cookies([old_cookie])
     log_in(visit, site.token)
     expect(page.locator("[data-health]")).to_be_visible()
     server = ServerThread(service)
@@ -77,7 +89,7 @@ def test_a_server_on_another_port_receives_no_credential(site, visit):
     finally:
         server.close()
     assert len(received) >= 2
-    assert not [one for one in received if one.keys() & {b"cookie", b"authorization"}]
+    assert not [one for one in received if one.keys() & {b"cookie", b"authorization", b"raftpi-token"}]
     assert site.token not in str(received)
 
 

@@ -146,13 +146,13 @@ def test_the_files_of_the_dashboard_can_be_read_without_a_token(protected, path)
     assert [method for method, *_ in protected.application.requests] == ["GET"]
 
 
-def test_the_cookie_of_an_earlier_release_opens_nothing_and_is_removed(protected) -> None:
-    cookie = {"cookie": f"x=1; raftpi_token={protected.admin}"}
-    for path, status in (("/v1/kv/a", 401), ("/", 200)):
-        reply = protected.ask("GET", path, headers=cookie)
-        assert reply.status == status
-        assert reply.headers["set-cookie"] == "raftpi_token=; Path=/; Max-Age=0"
-    assert "set-cookie" not in protected.ask("GET", "/", headers={"cookie": "x=1"}).headers
+@pytest.mark.parametrize("of_the_proxy", ["", "Basic YW5uYTpzZWNyZXQ=", "Bearer of-the-proxy"])
+def test_the_token_has_a_header_of_its_own_beside_the_login_of_a_proxy(protected, of_the_proxy):
+    def status(token):
+        headers = {"raftpi-token": token, "authorization": of_the_proxy}
+        return protected.ask("PUT", "/v1/kv/a", headers=headers).status
+
+    assert [status(one) for one in (protected.admin, protected.read, "wrong")] == [200, 403, 401]
 
 
 PAGE = {"sec-fetch-mode": "navigate", "sec-fetch-dest": "document"}
