@@ -68,9 +68,9 @@ async function exchange(path, options, read) {
   throw { detail: problem.title, outcome: response.status < 500 ? 'failed' : 'unknown', ...problem };
 }
 
-/** Send a request with a text or an object as its body, and return the answer's JSON. Throws as `exchange` does. */
+/** Send a request with a text, bytes or an object as its body, and return the answer's JSON. Throws as `exchange` does. */
 export const request = (method, path, body) => exchange(path, {
-  method, body: typeof body === 'object' ? JSON.stringify(body) : body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  method, body: body?.constructor === Object ? JSON.stringify(body) : body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
 }, (response) => response.json());
 
 /** Return the whole file at `path` as a `Blob`. Throws as `exchange` does. */

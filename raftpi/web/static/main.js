@@ -5,5 +5,5 @@ import './health.js';
 import './chaos.js';
 import './console.js';
 import './keys.js';
-import './editor.js';
+import './editor/dialog.js';
 import './charts.js';

@@ -26,7 +26,26 @@ export function describeValue(entry) {
 /** Return the key of an entry. If it is no text, its bytes outside ASCII are written like \xff. */
 export const nameOf = ({ key, key_base64: bytes }) => key ?? atob(bytes).replace(/[^ -~]/g, (one) => `\\x${one.charCodeAt(0).toString(16).padStart(2, '0')}`);
 
-const withVisibleEnds = (name) => name.replace(/^\s+|\s+$/g, (spaces) => '␣'.repeat(spaces.length));
+/** Split a text into the white space at its `start` and `end`, and the `middle`. */
+export function endsOf(text) {
+  const trimmed = text.trimEnd();
+  const middle = trimmed.trimStart();
+  return { start: trimmed.slice(0, trimmed.length - middle.length), middle, end: text.slice(trimmed.length) };
+}
+
+const symbols = (blanks) => blanks.replace(/\r?\n|\s/g, (one) => ({ '\n': '↵', '\r\n': '↵', '\t': '⇥' })[one] ?? '␣');
+
+function withVisibleEnds(text) {
+  const { start, middle, end } = endsOf(text);
+  return symbols(start) + middle + symbols(end);
+}
+
+/** A value that shows the spaces and line breaks at its ends. */
+export function valueView(text) {
+  const { start, middle, end } = endsOf(text);
+  const mark = (blanks) => blanks && html`<mark>${symbols(blanks)}</mark>`;
+  return text ? html`${mark(start)}${middle}${mark(end)}` : html`<i>empty</i>`;
+}
 
 /** A name that wraps after its slashes, and shows the spaces at its ends. */
 export const nameView = (name) => html`<span class="name">${withVisibleEnds(name).split(/(?<=\/)/).map((part) => html`<span>${part}</span>`)}</span>`;

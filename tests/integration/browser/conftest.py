@@ -13,6 +13,7 @@ from raftpi.local_cluster.cluster import LocalCluster
 from tests import ROOT
 from tests.integration.browser.chromium import headless_chromium
 from tests.integration.browser.dashboard import Dashboard
+from tests.integration.browser.editor import Editor
 from tests.integration.browser.gateways import start_gateways
 from tests.integration.browser.token_gateway import Site, token_gateway
 from tests.integration.browser.visit import TIMEOUT_MS, Visit
@@ -86,6 +87,25 @@ def open_dashboard(chromium: Browser, cluster: LocalCluster) -> Iterator[Callabl
             end.click()
         visit.close()
     assert [visit.errors for visit in visits] == [[] for _ in visits]
+
+
+@pytest.fixture
+def open_editor(
+    client: Client, open_dashboard: Callable[..., Dashboard]
+) -> Iterator[Callable[..., Editor]]:
+    """Yield a function like `open_dashboard`, for tests in which requests are refused.
+
+    The pages are closed before `client` deletes the keys that they follow.
+    """
+    visits: list[Visit] = []
+
+    def open_at(at: int = 1, **options: object) -> Editor:
+        visits.append(open_dashboard(at=at, **options).visit)
+        return Editor(visits[-1].page)
+
+    yield open_at
+    for visit in visits:
+        visit.ignore("Failed to load resource")
 
 
 @pytest.fixture

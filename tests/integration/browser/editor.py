@@ -1,6 +1,11 @@
 """The table of keys and its editor, with the actions of a user."""
 
+import re
+
 from playwright.sync_api import Locator, Page, expect
+
+WRITES = re.compile(r"/v1/kv/.*\?revision=")
+PHONE = {"viewport": {"width": 320, "height": 568}, "has_touch": True, "is_mobile": True}
 
 
 class Editor:
@@ -12,6 +17,7 @@ class Editor:
         self.names = self.keys.get_by_role("rowheader")
         self.filter = page.get_by_role("searchbox")
         self.dialog = page.get_by_role("dialog")
+        self.present = self.dialog.locator("figure")
         self.field = self.dialog.get_by_role("textbox", name="value")
 
     def button(self, key: str) -> Locator:
@@ -30,4 +36,17 @@ class Editor:
 
     def expect_result(self, outcome: str, text: str) -> None:
         """Wait for the result of a write."""
-        expect(self.keys.locator(f"[data-outcome={outcome}]:visible")).to_contain_text(text)
+        expect(self.results(outcome).filter(has_text=text)).to_be_visible()
+
+    def results(self, outcome: str) -> Locator:
+        """Return the results of writes that are shown, in the dialog or as messages."""
+        return self.page.locator(f"raft-editor [data-outcome={outcome}]")
+
+    def expect_question(self, text: str) -> None:
+        """Wait for a question of the dialog."""
+        expect(self.dialog.get_by_role("group", name=text)).to_be_visible()
+
+    def add(self, name: str) -> None:
+        """Open the dialog for a new key, and type its name."""
+        self.keys.get_by_role("button", name="Add a key").click()
+        self.page.keyboard.type(name)

@@ -1,7 +1,5 @@
 """The table of keys as an editor: exact values, rights, two users, and faults during a save."""
 
-import re
-
 import pytest
 from playwright.sync_api import expect
 
@@ -9,28 +7,14 @@ from raftpi.web.live_data import ROW_COUNT
 from raftpi.web.tokens import add_token
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.dashboard import Dashboard
-from tests.integration.browser.editor import Editor
+from tests.integration.browser.editor import PHONE, WRITES, Editor
 from tests.integration.browser.token_gateway import log_in
 from tests.integration.browser.visit import Visit
 
 pytestmark = pytest.mark.slow
 
 SET_POINT = "home/greenhouse/set-point"
-PHONE = {"viewport": {"width": 320, "height": 568}, "has_touch": True, "is_mobile": True}
 ABOVE_KEYBOARD_PX = 300
-
-
-@pytest.fixture
-def open_editor(open_dashboard):
-    visits = []
-
-    def open_at(at=1):
-        visits.append(open_dashboard(at=at).visit)
-        return Editor(visits[-1].page)
-
-    yield open_at
-    for visit in visits:
-        visit.ignore("Failed to load resource")  # each refused write
 
 
 def test_a_set_point_is_changed_on_a_phone_with_two_taps(chromium, site, take_screenshot):
@@ -69,18 +53,16 @@ def test_two_users_edit_one_key_and_neither_value_is_lost(open_editor, client):
     bert.open("mode").fill("off")
     bert.press("Save")
     bert.expect_result("committed", "Saved")
-    expect(anna.dialog).to_contain_text("The value has changed meanwhile: off")
+    expect(anna.present).to_contain_text("Its value now off")
     expect(anna.field).to_have_value("boost")
-    anna.field.press("Enter")
-    anna.expect_result("failed", "Not saved: somebody else has changed this key")
-    expect(anna.dialog.locator("pre")).to_have_text("off")
+    anna.field.press("Control+Enter")
+    anna.expect_question("Not saved: somebody else has changed this key")
     expect(anna.field).to_have_value("boost")
     assert accessibility_problems(anna.page) == []
-    anna.field.press("Enter")
+    anna.field.press("Control+Enter")
     assert client.get("mode").value == b"off"
     client.delete("mode")
-    anna.press("Replace with mine")
-    anna.expect_result("failed", "has been deleted")
+    expect(anna.dialog).to_contain_text("has been deleted")
     anna.press("Create it again")
     anna.expect_result("committed", "Saved")
     assert client.get("mode").value == b"boost"
@@ -102,6 +84,7 @@ def test_values_are_shown_and_saved_exactly(open_editor, client):
         field.press("Control+End")
         editor.page.keyboard.type(" x ")
         editor.press("Save")
+        editor.press("Save as typed")
         expect(editor.dialog).to_be_hidden()
         assert client.get(key).value == f"{value} x ".encode()
     for key, (_, shown) in fixed.items():
@@ -122,7 +105,7 @@ def test_spaces_at_the_ends_of_a_key_are_shown_and_never_added(open_editor, clie
     name.fill("home/temp ")
     editor.field.fill("21")
     editor.press("Save")
-    editor.expect_result("failed", "this key exists already")
+    editor.expect_question("this key exists already")
     editor.press("Replace with mine")
     expect(editor.dialog).to_be_hidden()
     editor.open("a b").fill("2")
@@ -151,10 +134,13 @@ def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     keyboard.press("Enter")
     keyboard.type("taken")
     keyboard.press("Tab")
-    keyboard.type("2\n")
-    editor.expect_result("failed", "this key exists already")
+    keyboard.type("2")
+    keyboard.press("Control+Enter")
+    editor.expect_question("this key exists already")
+    keyboard.press("Escape")
     keyboard.press("Shift+Tab")
     keyboard.type("new\n")
+    keyboard.press("Control+Enter")
     editor.expect_result("committed", "Saved")
     assert [(one.key, one.value) for one in client.list()] == [(b"new", b"2"), (b"taken", b"1")]
     dashboard.tab_to("button", "2")
@@ -163,11 +149,12 @@ def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     keyboard.press("Enter")
     dashboard.tab_to("button", "Delete")
     keyboard.press("Enter")
-    expect(editor.dialog.get_by_role("button", name="Keep it")).to_be_focused()
+    editor.expect_question("Delete this key?")
+    dashboard.tab_to("button", "Yes, delete")
+    expect(editor.page.locator(":focus")).to_be_enabled()
     assert client.get("new") is not None
-    keyboard.press("Shift+Tab")
     keyboard.press("Enter")
-    editor.expect_result("committed", "Deleted")
+    expect(editor.results("committed")).to_be_focused()
     assert [one.key for one in client.list()] == [b"a row above", b"taken"]
     dashboard.visit.ignore("404")  # the read before the new key is written
 
@@ -195,7 +182,7 @@ def test_a_save_whose_answer_is_lost_is_unknown_and_can_be_repeated(open_editor,
 
     client.put("mode", "eco")
     editor = open_editor()
-    editor.page.route(re.compile("/v1/kv/"), lose_answer, times=1)
+    editor.page.route(WRITES, lose_answer, times=1)
     editor.open("mode").fill("off")
     editor.press("Save")
     editor.expect_result("unknown", "may or may not have been saved")
@@ -216,7 +203,7 @@ def test_the_leader_is_killed_during_a_save(open_editor, client, cluster):
         route.continue_()
         cluster.kill(leader)
 
-    editor.page.route(re.compile("/v1/kv/"), kill_leader, times=1)
+    editor.page.route(WRITES, kill_leader, times=1)
     try:
         editor.press("Save")
         editor.expect_result("committed", "Saved")
@@ -235,7 +222,7 @@ def test_a_save_does_not_overwrite_the_same_revision_in_another_cluster(open_edi
     editor.page.locator("raft-editor").evaluate("(editor, row) => editor.open(row)", row)
     editor.field.fill("off")
     editor.press("Save")
-    editor.expect_result("failed", "somebody else has changed this key")
+    editor.expect_question("somebody else has changed this key")
     expect(editor.dialog.locator("pre")).to_have_text("of the new cluster")
     assert client.get("mode").value == b"of the new cluster"
     editor.press("Replace with mine")

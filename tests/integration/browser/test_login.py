@@ -89,7 +89,9 @@ def test_a_server_on_another_port_receives_no_credential(site, visit):
     finally:
         server.close()
     assert len(received) >= 2
-    assert not [one for one in received if one.keys() & {b"cookie", b"authorization", b"raftpi-token"}]
+    assert not [
+        one for one in received if one.keys() & {b"cookie", b"authorization", b"raftpi-token"}
+    ]
     assert site.token not in str(received)
 
 

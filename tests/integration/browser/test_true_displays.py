@@ -48,7 +48,7 @@ def test_the_quorum_is_lost_and_returns(open_dashboard, client, cluster):
         start_gateways(cluster)
         expect(editor.keys).to_contain_text("last known keys. The cluster has no quorum")
         editor.open("heater").fill("eco")
-        expect(editor.dialog).to_contain_text("The last known value is off")
+        expect(editor.present).to_contain_text("Its last known value off")
         editor.press("Save")
 
         away.page.evaluate(HIDE, False)

@@ -5,7 +5,9 @@ import re
 from tests import ROOT
 
 STATIC = ROOT / "raftpi" / "web" / "static"
-FILES = sorted(path for path in STATIC.iterdir() if path.is_file())
+FILES = sorted(
+    path for path in STATIC.rglob("*") if path.is_file() and path.parent.name != "vendor"
+)
 NAMESPACE = "http://www.w3.org/2000/svg"
 
 
@@ -18,6 +20,8 @@ def test_no_file_refers_to_another_site() -> None:
 def test_every_imported_file_exists() -> None:
     for path in FILES:
         for name in re.findall(
-            r"(?:from|import|href=|src=)\s?['\"](?:\./|static/)([^'\"$]+)", path.read_text()
+            r"(?:from|import|href=|src=)[ (]?['\"]((?:\.\.?|static)/[^'\"$]+)", path.read_text()
         ):
-            assert (STATIC / name).is_file(), f"{path.name} refers to {name}"
+            assert (path.parent / name.removeprefix("static/")).is_file(), (
+                f"{path.name} refers to {name}"
+            )

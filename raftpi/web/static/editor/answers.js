@@ -1,0 +1,43 @@
+// Buttons that answer a question. They take no press that was meant for something else.
+import { html, redraw } from '../gateway.js';
+
+// Longer than the pause in a double click, and about as long as it takes to read a short question.
+const QUIET_MS = 700;
+
+let timer = 0; // runs until the buttons take an answer
+let isPressEarly = false;
+
+/** Take no answer until the user has pressed nothing for a moment. Call it for a new question. */
+export function delayAnswers() {
+  clearTimeout(timer);
+  timer = setTimeout(() => {
+    timer = 0;
+    redraw();
+  }, QUIET_MS);
+}
+
+function notePress() {
+  isPressEarly = timer !== 0;
+  if (isPressEarly) delayAnswers();
+}
+
+function noteKey(event) {
+  if (!['Enter', ' '].includes(event.key)) return;
+  // A held Enter would press each button that gets the focus.
+  if (event.repeat && event.key === 'Enter' && event.target.closest('button, raft-editor')) {
+    event.preventDefault();
+  }
+  notePress();
+}
+
+addEventListener('pointerdown', notePress, { capture: true });
+addEventListener('keydown', noteKey, { capture: true });
+
+export function answerButton(label, action, className = '') {
+  const onClick = () => {
+    if (timer === 0 && !isPressEarly) action();
+    isPressEarly = false; // a screen reader clicks without a press
+  };
+  return html`<button type="button" class=${className} aria-disabled=${timer !== 0}
+    @click=${onClick}>${label}</button>`;
+}

@@ -1,0 +1,176 @@
+// One use of the editor, from opening a key until its last write has ended. It draws nothing.
+import { encodeKey, endsOf, mayWrite, nameOf, textOf } from '../values.js';
+import { stateAfter } from './states.js';
+import { entryWith, exists, isSameValue, MISSING, StoredKey } from './store.js';
+
+/** Return the line ending of a text, or null if it has several kinds: a text field has only one. */
+function lineEnding(text) {
+  if (!text.includes('\r')) return '\n';
+  return /[\r\n]/.test(text.replaceAll('\r\n', '')) ? null : '\r\n';
+}
+
+/** Return why a text field cannot hold the value of an entry, or ''. */
+export function whyNoText(entry) {
+  if (textOf(entry) === null) return 'A binary value cannot be edited as text.';
+  if (lineEnding(entry.value)) return '';
+  return 'This value cannot be edited here, because that would change its line endings.';
+}
+
+export class Edit {
+  /** The `StoredKey`. For a new key, it is null until the user saves it under its present name. */
+  stored = null;
+  /** The entry with which the user began, or null while it is loading. */
+  original;
+  /** The typed value, with the line ending of the stored one. */
+  value = '';
+  /** Of the last write: `{ outcome, detail, wanted, replaced }`, also with the outcome pending. */
+  result = null;
+  #lineEnding = '\n';
+  #onChange;
+
+  /**
+   * Begin with `{ key, name, original }`; a new key has no `key`.
+   * `onChange(event)` is called after each event, and without one if the stored key has changed.
+   */
+  constructor({ key, name, original }, onChange) {
+    this.isNew = !key;
+    this.name = name;
+    this.state = original ? 'editing' : 'loading';
+    this.#onChange = onChange;
+    this.#begin(original);
+    if (key) this.#follow(key);
+  }
+
+  /** The newest known entry of the key. */
+  get present() {
+    return this.stored?.entry ?? this.original;
+  }
+
+  /** Whether the key has another value than when the user began. */
+  get isOvertaken() {
+    return this.original !== null && !isSameValue(this.present, this.original);
+  }
+
+  get hasTyped() {
+    return this.original !== null && !this.whyReadOnly && this.value !== this.original.value;
+  }
+
+  get mayDelete() {
+    return !this.isNew && mayWrite(this.stored.key) && exists(this.present ?? MISSING);
+  }
+
+  /** Why the value cannot be changed, or ''. */
+  get whyReadOnly() {
+    if (!this.isNew && !mayWrite(this.stored.key)) return 'Your token may only read this key.';
+    return this.original ? whyNoText(this.original) : '';
+  }
+
+  /** The typed value without the spaces and line breaks that the user has added at its ends. */
+  get withoutNewEnds() {
+    const [before, typed] = [endsOf(this.original.value), endsOf(this.value)];
+    const [start, end] = ['start', 'end'].map((side) =>
+      typed[side].includes(before[side]) ? before[side] : '',
+    );
+    return start + typed.middle + end;
+  }
+
+  allows(event) {
+    return stateAfter(this.state, event) !== undefined;
+  }
+
+  /** Go to the state that follows an event, if the present state allows it. */
+  send(event) {
+    if (!this.allows(event)) return;
+    this.state = stateAfter(this.state, event);
+    if (this.state === 'closed') this.stored?.stop();
+    this.#onChange(event);
+  }
+
+  /** Take the text of the field. */
+  type(text) {
+    if (!this.allows('type')) return;
+    this.value = text.replaceAll('\n', this.#lineEnding);
+    this.send('type');
+  }
+
+  /** Take a whole value, which a text field can hold, with its own line ending. */
+  replaceValue(value) {
+    if (!this.allows('type')) return;
+    if (value.includes('\n')) this.#lineEnding = lineEnding(value);
+    this.value = value;
+    this.send('type');
+  }
+
+  /** Take the name of a new key. */
+  rename(text) {
+    if (!this.allows('type')) return;
+    // The keyboard of a phone adds a space to each word that it completes.
+    this.name = text.trim();
+    this.stored?.stop();
+    this.stored = null;
+    this.result = null;
+    this.send('type');
+  }
+
+  /** Save the typed value, unless that needs a question. */
+  save() {
+    if (!this.allows('save') || this.whyReadOnly) return;
+    if (this.value !== this.withoutNewEnds) this.send('askAboutEnds');
+    else this.#write('save', this.original, entryWith(this.value));
+  }
+
+  /** Answer the question about the ends. */
+  saveAs(value) {
+    this.value = value;
+    this.#write('answer', this.original, entryWith(value));
+  }
+
+  /** Answer a conflict. A key that is created gets `ttlS`, if given. */
+  overwrite(ttlS) {
+    this.#write('answer', this.present, entryWith(this.value), ttlS);
+  }
+
+  /** Answer the question whether to delete the key. */
+  delete() {
+    this.#write('answer', this.present, MISSING);
+  }
+
+  /** Leave a question, or close the dialog if that loses nothing. */
+  escape() {
+    if (this.allows('back')) this.send('back');
+    else this.send(this.hasTyped && this.allows('askToDiscard') ? 'askToDiscard' : 'close');
+  }
+
+  #begin(original) {
+    this.original = original;
+    if (!original || whyNoText(original)) return;
+    this.value = original.value;
+    this.#lineEnding = lineEnding(original.value);
+  }
+
+  #follow(key) {
+    this.stored = new StoredKey(key, () => {
+      const { entry } = this.stored ?? {};
+      if (!this.allows('load') || !entry || !exists(entry)) return this.#onChange();
+      this.name = nameOf(entry);
+      this.#begin(entry);
+      this.send('load');
+    });
+    this.stored.follow();
+  }
+
+  async #write(event, shown, wanted, ttlS) {
+    if (!this.allows(event)) return;
+    if (!this.stored) this.#follow(encodeKey(this.name));
+    const earlier = this.result;
+    this.result = { outcome: 'pending', wanted };
+    this.send(event);
+    const result = { ...(await this.stored.write(shown, wanted, ttlS)), wanted };
+    // A failure does not tell what has become of an earlier write without an answer.
+    const isStillUnknown = result.outcome === 'failed' && earlier?.outcome === 'unknown';
+    this.result = isStillUnknown ? { ...earlier, detail: result.detail } : result;
+    const conflict = exists(wanted) ? 'saveConflict' : 'deleteConflict';
+    if (this.state === 'closed') this.#onChange('lateResult');
+    else this.send({ committed: 'succeed', conflict }[result.outcome] ?? 'fail');
+  }
+}
