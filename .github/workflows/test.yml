@@ -31,6 +31,10 @@ jobs:
           persist-credentials: false
       - name: Let git read the clone, whose folder belongs to a user outside the container
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install Node.js, with which JavaScript is checked
+        uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # GitHub sets the variable CI, so a test fails if it misses a program.
       - name: Install the programs that tests use
         run: apt-get update && make test-programs
