@@ -1,6 +1,6 @@
 """A relay on one member of a cluster of Pico W. It is on while the key `light` is `on`.
 
-It goes off about 6 s after this member loses the majority, and follows the key again afterwards.
+It goes off about 6 s after this member loses the quorum, and follows the key again afterwards.
 A stalled radio delays the program: in a simulation of that, it took up to 8.2 s.
 
 Connect a relay module that switches on at 3.3 V to GP18 (pin 24), and 4.7 kOhm from there to GND,

@@ -629,7 +629,7 @@ def test_a_long_poll_does_not_give_the_last_known_value(cluster, node_without_ma
         poll = Caller(app, "/v1/kv/valve?after=0")
         await poll.request
         assert poll.status == 503
-        assert b"the cluster has no majority" in poll.body
+        assert b"the cluster has no quorum" in poll.body
         assert node_without_majority.asked(StateRequest) == 0
 
     run_on_node(cluster, node_without_majority, scenario)
