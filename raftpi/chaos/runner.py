@@ -11,7 +11,7 @@ import asyncio
 import platform
 import secrets
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
@@ -238,6 +238,7 @@ class DrillRun:
             away_us = ROGUE_TIMEOUT_COUNT * self._election_us()
             self._duration_us = max(self._duration_us, away_us)
             self._first_pre_vote_count = self._read_pre_vote_count()
+        await self._tell_witnesses(self._duration_us)
         self._begin_phase("fault")
         injections = [self._inject_fault(order) for order in self._orders]
         for error in await asyncio.gather(*injections, return_exceptions=True):
@@ -246,6 +247,20 @@ class DrillRun:
         fault_us = self.phases[-1][0]
         self.said += [(fault_us, order.description) for order in self._orders if order.description]
         self._killed = {order.node for order in self._orders if order.down_ms is not None}
+
+    async def _tell_witnesses(self, duration_us: int) -> None:
+        """Tell the boards without a fault how long the drill lasts, so they count no election."""
+        requests = [
+            self._tell_witness(node, duration_us)
+            for node, (status, _, connected) in self._statuses.items()
+            # The request would end the faults of another drill.
+            if connected and node not in self.nodes and not status.mischief
+        ]
+        await asyncio.gather(*requests)
+
+    async def _tell_witness(self, node: int, duration_us: int) -> None:
+        with suppress(RaftpiError):  # it may not allow faults, which the drill does not need
+            await self.client.chaos(node, duration_ms=duration_us // 1000)
 
     async def _inject_fault(self, order: FaultOrder) -> None:
         if order.down_ms is not None:
@@ -295,6 +310,8 @@ class DrillRun:
                 except RaftpiError as error:
                     text = f"the fault of board {order.node} was not removed; it ends automatically"
                     self._add_event(f"✗ {text}: {error}")
+        if self._orders:
+            await self._tell_witnesses(0)
 
     # --- the result ---------------------------------------------------------------------------
 

@@ -31,7 +31,10 @@ class FaultInjector:
 
     `is_over` is True if no drill has begun, or if nothing of the last one has to be undone.
 
-    Invariant: a drill ends by itself at `_until_us`.
+    A request without faults announces a drill on other nodes. `until_us` is the end of the last
+    request, or None if there was none.
+
+    Invariant: a drill ends by itself at `until_us`.
     """
 
     def __init__(
@@ -61,6 +64,10 @@ class FaultInjector:
         self._description = _described(request, self.names)
         self._until_us = now_us + min(request.duration_ms * 1000, MAX_DURATION_US)
         self.is_over = False
+
+    @property
+    def until_us(self) -> int | None:
+        return self._until_us or None
 
     def is_active(self, now_us: int) -> bool:
         return now_us < self._until_us and self._description != ""

@@ -337,7 +337,8 @@ class RecentTerms:
 
     def __init__(self) -> None:
         self._term = self._transfer_term = 0
-        # When each began, and whether without a transfer.
+        self._led_us = 0  # when this node last knew a leader
+        # When each began, and whether without a transfer or a drill.
         self._changes: deque[tuple[int, bool]] = deque()
 
     @property
@@ -346,7 +347,7 @@ class RecentTerms:
 
     @property
     def failover_count(self) -> int:
-        """How many of them the former leader had not asked for."""
+        """How many of them neither the former leader nor a drill had asked for."""
         return sum(is_failover for _, is_failover in self._changes)
 
     def received(self, message: RequestVote | TimeoutNow) -> None:
@@ -356,11 +357,17 @@ class RecentTerms:
         elif message.leadership_transfer:
             self._transfer_term = message.term
 
-    def note(self, term: int, has_leader: bool, now_us: int) -> None:
-        """Take the current term. An election that needs several terms counts once."""
+    def note(self, term: int, has_leader: bool, now_us: int, drill_end_us: int = -1) -> None:
+        """Take the current term. An election that needs several terms counts once.
+
+        A leader that was lost before `drill_end_us` has not failed, however late the next is.
+        """
         if has_leader and term != self._term:
             if self._term:
-                self._changes.append((now_us, term != self._transfer_term))
+                is_failover = term != self._transfer_term and self._led_us > drill_end_us
+                self._changes.append((now_us, is_failover))
             self._term = term
+        if has_leader:
+            self._led_us = now_us
         while self._changes and now_us - self._changes[0][0] > self.SPAN_US:
             self._changes.popleft()

@@ -8,6 +8,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 
 from raftpi.chaos import DrillPlan, Drills, DrillState, parse_boards
@@ -247,6 +248,8 @@ class Actions:
             return self._drill("rogue", str(control.node))
         if control.action is Action.DRILL:
             return self._drill(control.drill, control.targets)
+        if control.action not in (Action.HEAL, Action.WATCHDOG):
+            self._announce_faults()
         return functions[control.action](control.node)
 
     def renew_faults(self) -> None:
@@ -266,6 +269,16 @@ class Actions:
             self._killed.discard(node_id)
             self._monitor.log(f"the watchdog restarts {self._names[node_id]}")
             self._cluster.start_node(node_id)
+
+    def _announce_faults(self) -> None:
+        """Let the nodes without faults know that the next elections are on purpose."""
+        running = self._cluster.running()
+        for status in self._monitor.online_statuses():
+            # The request would end the faults that a node has.
+            has_faults = status.mischief or status.id in self._cut | self._slow
+            if status.id in running and not has_faults:
+                with suppress(RaftpiError):  # then that node counts one election more
+                    self._inject(status.id, NodeFaults())
 
     def _switch_watchdog(self, _node: int) -> str:
         self._has_watchdog = not self._has_watchdog

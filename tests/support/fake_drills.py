@@ -86,6 +86,7 @@ class FakeClient:
     def __init__(self) -> None:
         self.items: dict[bytes, Entry] = {}
         self.told: list[tuple[int, dict[str, Any]]] = []
+        self.witnesses: list[tuple[int, dict[str, Any]]] = []  # requests to boards without a fault
         self.forgets = b""
         self.error: RaftpiError | None = None
         self.is_closed = False
@@ -123,7 +124,8 @@ class FakeClient:
     async def chaos(self, node: int, **how: Any) -> None:
         if self.error is not None:
             raise self.error
-        self.told.append((node, how))
+        is_witness = how.keys() == {"duration_ms"} and node not in dict(self.told)
+        (self.witnesses if is_witness else self.told).append((node, how))
 
     async def crash(self, node: int, *, down_ms: int) -> None:
         await self.chaos(node, down_ms=down_ms)

@@ -56,6 +56,16 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
         cluster.stop_all()
 
 
+def test_the_election_of_a_drill_is_no_failover(place: Place) -> None:
+    def failover_counts() -> list[int]:
+        with Client(place.cluster.endpoints()) as client:
+            return [one.recent_failover_count for one in client.status() if one.recent_term_count]
+
+    place.play(DrillPlan(drill="kill-leader", duration_s=1))
+    wait_until(lambda: len(failover_counts()) >= 2, "both others have noted the election")
+    assert set(failover_counts()) == {0}
+
+
 @pytest.mark.parametrize("name", [kind.name for kind in CATALOGUE])
 def test_the_cluster_passes(place: Place, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(run_module, "BASELINE_US", 300_000)

@@ -42,6 +42,13 @@ class Stage:
 
 
 @instantly
+async def test_the_boards_without_a_fault_are_told_how_long_the_drill_lasts() -> None:
+    stage = Stage(drill="kill-leader", duration_s=3)
+    assert await stage.after(1) == "fault"
+    assert stage.client.witnesses == [(2, {"duration_ms": 3000}), (3, {"duration_ms": 3000})]
+
+
+@instantly
 async def test_the_phases_follow_each_other() -> None:
     stage = Stage(drill="partition", duration_s=3)
     assert await stage.after(0.9) == "before"

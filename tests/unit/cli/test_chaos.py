@@ -67,7 +67,7 @@ def test_events_and_result_of_a_drill_are_printed(
     assert "✓ No write was lost: " in said
     assert "  lost writes " in said
     # Each node is first asked whether it allows faults, and then gets its part of the partition.
-    assert sorted(node for node, _ in boards.told) == [1, 1, 2, 2, 3, 3]
+    assert sorted(node for node, _ in boards.witnesses + boards.told) == [1, 1, 2, 2, 3, 3]
 
 
 def test_a_cluster_that_does_not_pass_ends_with_1(

@@ -16,6 +16,15 @@ def test_each_successful_election_counts_for_a_while() -> None:
     assert terms.count == 1
 
 
+def test_a_leader_that_was_lost_in_a_drill_has_not_failed() -> None:
+    terms = RecentTerms()
+    for now_us, term, has_leader in [(10, 7, True), (15, 8, False), (90, 9, True)]:
+        terms.note(term, has_leader, now_us, drill_end_us=20)
+    assert (terms.count, terms.failover_count) == (1, 0)
+    terms.note(10, True, 100, drill_end_us=20)
+    assert (terms.count, terms.failover_count) == (2, 1)
+
+
 @pytest.fixture
 def cluster(tmp_path):
     cluster = Cluster(tmp_path, '[cluster]\ntiming = "slow"\n[storage]\nsegment_bytes = 2359296')

@@ -23,6 +23,13 @@ def test_kill_sends_sigkill_to_one_node(demo: FakeSession) -> None:
     assert demo.actions.run(Control(action=Action.KILL, node=2)) == "pi2 was not running"
 
 
+def test_a_kill_is_announced_to_the_nodes_without_faults(demo: FakeSession) -> None:
+    demo.actions.run(Control(action=Action.SLOW, node=3))
+    demo.announced.clear()
+    demo.actions.run(Control(action=Action.KILL, node=1))
+    assert demo.announced == [1, 2]
+
+
 def test_restart_kills_a_running_node_first(demo: FakeSession) -> None:
     demo.cluster.alive.discard(2)
     demo.actions.run(Control(action=Action.RESTART, node=2))
