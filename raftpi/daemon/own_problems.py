@@ -5,12 +5,16 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from raftpi.config.file import Config
+from raftpi.coordination import StateRead
 from raftpi.daemon.listeners import open_keyring
 from raftpi.errors import ConfigurationError
 from raftpi.formats.units import shown_bytes
 from raftpi.health.board_problems import DOCTOR
 from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
+from raftpi.health.lock_pause import waiting_problem
 from raftpi.health.problem_kinds import Kind
+from raftpi.kv.reserve import RESERVED_PREFIX
+from raftpi.node import Node
 from raftpi.status import ProblemStatus
 from raftpi.system.mounts import MOUNTINFO, Mount, device_number, find_mount
 
@@ -47,6 +51,15 @@ def disk_problems(config: Config, data_bytes: int) -> Iterator[ProblemStatus]:
         return
     reason = f"the disk of {name} is nearly full ({left})"
     yield ProblemStatus(id=Kind.DISK_SPACE.id(name), reason=reason, remedy=remedy)
+
+
+def waiting_problems(node: Node, pause_us: int) -> Iterator[ProblemStatus]:
+    """Yield the services and jobs that wait in a pause of locks of which this time is left."""
+    read = StateRead(locks=True, prefix=RESERVED_PREFIX, exact=False, after_name=b"", revision=0)
+    for lock in node.machine.state_page(read).locks:
+        if lock.waiting_count:
+            name = lock.name.removeprefix(RESERVED_PREFIX).decode(errors="replace")
+            yield waiting_problem(name, pause_us)
 
 
 def check_next_start(running: Config, stored: Config) -> None:

@@ -241,9 +241,12 @@ def locks(arguments: "Namespace") -> int:
 
         print_json({"locks": [lock_document(state) for state in found]})
         return 0
+    from raftpi.health.lock_pause import PAUSE_HOLDER
+
     rows = [HEAD]
     for state in found:
-        holder = (shown(state.value) or "?", str(state.token)) if state.token else ("-", "-")
+        is_held = state.token and state.value != PAUSE_HOLDER
+        holder = (shown(state.value) or "?", str(state.token)) if is_held else ("-", "-")
         rows.append((shown(state.name), *holder, str(state.waiting_count)))
     for line in columns(rows, rights=frozenset({2, 3})):
         print_line(line)

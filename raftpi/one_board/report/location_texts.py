@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from math import ceil
 from typing import NamedTuple
 
+from raftpi.health.lock_pause import waiting_text
 from raftpi.one_board.report.locations import Location, State
 
 _SENTENCES = {
@@ -54,6 +55,8 @@ class Group(NamedTuple):
 
 def sentence(location: Location) -> str:
     """Return where a service is, without a full stop."""
+    if location.state is State.WAITING:
+        return waiting_text(location.name, location.left_s)
     text = _SENTENCES[location.state].format(name=location.name, board=location.board)
     if location.left_s is None:
         return text
@@ -97,6 +100,7 @@ def notes_beside_cards(locations: Sequence[Location], cards: Sequence[str]) -> l
         if names := [location.name for location in locations if location.state is state]:
             notes.append(f"{title}: {', '.join(names)}.")
     for location in locations:
-        if location.board is not None and location.board not in cards:
+        is_elsewhere = location.board is not None and location.board not in cards
+        if is_elsewhere or location.state is State.WAITING:
             notes.append(f"{sentence(location)}.")
     return notes

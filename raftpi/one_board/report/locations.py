@@ -34,6 +34,7 @@ class State(Enum):
     STOPPING = "stopping"  # stopped by the owner, but the lock is still held
     STOPPED = "stopped"
     NO_HOLDER = "no_holder"
+    WAITING = "waiting"  # for the end of the pause of locks
     NO_MAJORITY = "no_majority"
     NO_MAJORITY_SEEN = "no_majority_seen"  # the boards that do not answer could have one
     UNKNOWN = "unknown"  # the last answer of the cluster is too old, or no node answers
@@ -48,6 +49,7 @@ class Location(NamedTuple):
     """One service or job. `board` holds its lock, or held it at the last answer of the cluster.
 
     `left_s`: when the lock ends without a renewal, in HELD_STATES, if the leader has told it.
+    For WAITING, when the pause ends.
     """
 
     name: str
@@ -68,6 +70,7 @@ class Boards:
         self.job_names: set[str] = set()
         self.term = 0
         self.know_leader = False
+        self.lock_pause_s: float | None = None
         self._voter_count = 0
         self._cut_off_voter_count = 0
         for view in views:
@@ -82,6 +85,8 @@ class Boards:
                 self._cut_off_voter_count += 1
         if status.leader:
             self.know_leader = True
+        if status.lock_pause_us > 0:
+            self.lock_pause_s = status.lock_pause_us / 1e6
         self.service_names |= {printable(name.encode()) for name in status.report.service_names}
         self.job_names |= {printable(name.encode()) for name in status.report.job_names}
         self.term = max(self.term, status.term)
@@ -122,7 +127,9 @@ def locate(
         names = sorted(boards.service_names) if boards.lack_majority else []
         return [Location(name, boards.state_without_majority(None)) for name in names]
     locations = []
-    for name in sorted({*holders.holdings, *holders.stopped, *boards.service_names}):
+    for name in sorted(
+        {*holders.holdings, *holders.waiting, *holders.stopped, *boards.service_names}
+    ):
         holding = holders.holdings.get(name)
         state = _state(name, holders, boards, now_us, evidence.get(name))
         location = Location(name, state, holding.board if holding else None)
@@ -130,6 +137,8 @@ def locate(
             left_s = holding.lease.left_s - (now_us - holders.read_us) / 1e6
             # After that time, a new leader must have begun to count anew.
             location = location._replace(left_s=left_s if left_s > 0 else None)
+        if state is State.WAITING:
+            location = location._replace(left_s=boards.lock_pause_s)
         locations.append(location)
     return locations
 
@@ -146,7 +155,7 @@ def _state(
     if not boards.answering or now_us - holders.read_us > CURRENT_US:
         return State.UNKNOWN
     if holding is None:
-        return State.NO_HOLDER
+        return State.WAITING if name in holders.waiting else State.NO_HOLDER
     if is_stopped:
         return State.STOPPING
     # Any computer can run `raftpi once`, and a board may have been added since the screen began.
@@ -174,5 +183,5 @@ def outdated_problem_ids(locations: Iterable[Location]) -> set[str]:
     return {
         Kind.NO_HOLDER.id(location.name)
         for location in locations
-        if location.board is not None or location.state is State.STOPPED
+        if location.board is not None or location.state in (State.STOPPED, State.WAITING)
     }

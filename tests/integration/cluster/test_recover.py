@@ -105,11 +105,21 @@ def test_an_operator_ends_the_pause_that_another_directory_has_made_long(
         assert subprocess.call([sys.executable, "-m", "raftpi", *words]) == 4
         assert "no lock is granted for another 25.3 h" in capfd.readouterr().err
         with ThreadPoolExecutor() as pool:
-            lock = client.lock("job", wait_s=20)
+            run(three, "status", "--check")
+            assert "waits" not in capfd.readouterr().out
+            lock = client.lock("one-board/heater", wait_s=60)
             waiting = pool.submit(lock.acquire)
+            wait_until(lambda: client.locks("one-board/"), "the service waits")
+            waits = "heater runs on no board, and waits for the pause of locks to end in 25.3 h"
+            assert run(three, "status", "--check") == 1
+            assert f"- {waits}: " in capfd.readouterr().out
+            assert [run(three, "status"), run(three, "locks")] == [0, 0]
+            shown = "".join(capfd.readouterr())
+            assert (shown.count(waits), "perhaps" in shown) == (1, False)
             assert run(three, "locks", "--end-pause") == 0
             assert capfd.readouterr().out == "locks are granted again\n"
             waiting.result()
         assert lock.token > 1 << 40
         assert client.lock_pause_s() == 0
+        assert client.status()[0].problems == ()
         lock.release()

@@ -12,6 +12,7 @@ import pytest
 
 from raftpi.coordination import LockState, RevisionIs, ValueIs
 from raftpi.errors import LockLost, Refused, Unavailable, UsageError
+from raftpi.health.lock_pause import PAUSE_HOLDER
 from raftpi.one_board import wishes
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.install import installation
@@ -214,6 +215,13 @@ def test_a_service_needs_a_holder_and_a_standby(cluster, verdict):
     cluster.held = [LockState(name=b"one-board/a", revision=1, token=1, waiting_count=1)]
     assert verdict("a = {}") == []
     assert verdict("a = {") == ["entries_invalid"]
+
+
+def test_the_pause_of_locks_is_no_holder(cluster, verdict):
+    cluster.held = [LockState(name=b"one-board/a", revision=1, token=1, value=PAUSE_HOLDER)]
+    assert verdict("a = {}") == ["no_holder"]
+    cluster.wish_for(is_stopped=True)
+    assert verdict("a = {}") == []
 
 
 def test_a_job_whose_unit_no_board_has_is_told_at_once(verdict, monkeypatch):

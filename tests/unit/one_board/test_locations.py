@@ -4,6 +4,8 @@ import pytest
 
 from raftpi.coordination import LeaseState
 from raftpi.formats.json_documents import NodeView
+from raftpi.health.lock_pause import PAUSE_HOLDER
+from raftpi.kv.leases import UNKNOWN_HOLDER
 from raftpi.one_board.report.location_texts import card_groups, notes_beside_cards, sentence
 from raftpi.one_board.report.location_tracker import LocationTracker
 from raftpi.one_board.report.locations import (
@@ -38,6 +40,17 @@ def holders(board="pi3", left_s=35, at_s=0, token=7, stopped=(), name="heater"):
     lease = left_s and LeaseState(id=5, ttl_ms=TTL_S * 1000, left_ms=round(left_s * 1000))
     holdings = {name: Holding(board, token, lease)} if board else {}
     return Holders(holdings, frozenset(stopped), round(at_s * 1e6))
+
+
+def test_a_service_waits_in_the_pause_of_locks_on_every_screen():
+    assert PAUSE_HOLDER == UNKNOWN_HOLDER
+    paused = Boards(CARDS, [NodeView(make_status(1, lock_pause_us=34_200_000), 0, connected=True)])
+    answer = holders(board=None)._replace(waiting=frozenset({"heater"}))
+    locations = locate(answer, paused, 0, {})
+    text = "heater runs on no board, and waits for the pause of locks to end in 35 s."
+    assert notes_beside_cards(locations, CARDS) == [text]
+    assert [card_groups(locations, board) for board in CARDS] == [()] * 3
+    assert outdated_problem_ids(locations) == {"no_holder:heater"}
 
 
 @pytest.mark.parametrize(
