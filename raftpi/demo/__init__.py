@@ -8,6 +8,7 @@ import os
 import sys
 
 from raftpi.errors import UsageError
+from raftpi.system.extras import install_advice
 
 
 def run_demo(nodes: int | None, directory: str | None, base_port: int | None, *, web: bool) -> int:
@@ -42,10 +43,7 @@ def require_packages(*, screen: bool) -> None:
         titles["textual"] = "Textual"
     missing = [title for name, title in titles.items() if importlib.util.find_spec(name) is None]
     if missing:
-        raise UsageError(
-            f"the demo needs {' and '.join(missing)}. In a clone of the repository, run: "
-            "pip install -e '.[demo]'"
-        )
+        raise UsageError(f"the demo needs {' and '.join(missing)}. {install_advice('demo')}")
 
 
 def on_a_terminal() -> bool:
