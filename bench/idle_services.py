@@ -26,7 +26,7 @@ from bench.wifi import address
 from raftpi.web.tokens import ADMIN, add_token
 
 SERVICES = ["heater", "mosquitto", "name-server"]
-CHECK = "mosquitto_pub -u boards -P choose-another -t check -n"
+CHECK = "mosquitto_pub -u check -P choose-a-third -t check -n"
 FILES = {
     "entries.toml": f"""
         heater = {{}}
@@ -37,11 +37,11 @@ FILES = {
     "systemd/system/heater.service": "[Service]\nExecStart=sleep infinity\n",
     "systemd/system/photo-backup.service": "[Service]\nType=oneshot\nExecStart=true\n",
     "mosquitto/mosquitto.conf": (
-        "persistence false\nlistener 1883\npassword_file /run/mosquitto-passwords\n"
+        "persistence false\nlistener 1883\npassword_file /etc/mosquitto/users.hashed\n"
     ),
     "systemd/system/mosquitto.service.d/settings.conf": """[Service]
-ExecStartPre=mosquitto_passwd -c -b /run/mosquitto-passwords boards choose-another
-ExecStartPre=chown mosquitto: /run/mosquitto-passwords
+ExecStartPre=mosquitto_passwd -c -b /etc/mosquitto/users.hashed check choose-a-third
+ExecStartPre=chown mosquitto: /etc/mosquitto/users.hashed
 """,
 }
 # The lines of these files in systemd/ that change processor time or memory.

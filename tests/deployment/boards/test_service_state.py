@@ -50,7 +50,7 @@ VALVE = "house/valve"
 DELAY_LIMIT_MS = 3000
 WARNING = "#which-services-can-move"
 # Debian's own settings turn persistence on.
-BROKER_WITH_PERSISTENCE = "listener 1883\npassword_file /run/mosquitto-passwords\n"
+BROKER_WITH_PERSISTENCE = "listener 1883\npassword_file /etc/mosquitto/users.hashed\n"
 DROP_IN = "/etc/systemd/system/mosquitto.service.d/settings.conf"
 
 

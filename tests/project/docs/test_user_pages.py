@@ -44,10 +44,13 @@ READERS_PATHS = {
     "/etc/mosquitto/conf.d/lan.conf",
     "/etc/systemd/system/mosquitto.service.d/recorder.conf",
     "/etc/systemd/system/mosquitto.service.d/settings.conf",
-    "/run/mosquitto-passwords",
     "/var/lib/NAME",
     "/var/lib/mosquitto/mosquitto.db",
+    "/etc/mosquitto",
+    "/etc/mosquitto/recorder-login",
     "/etc/mosquitto/users",
+    "/etc/mosquitto/users.acl",
+    "/etc/mosquitto/users.hashed",
     "/etc/unbound",
     "/etc/unbound/unbound.conf.d/lan.conf",
     "/etc/systemd/system/recorder.service",
@@ -263,5 +266,6 @@ def test_the_columns_and_fields_of_the_status_are_all_explained() -> None:
 def test_every_client_of_a_broker_logs_in() -> None:
     commands = re.findall(r"mosquitto_[ps]ub -.*", TEXT)
     assert commands
-    assert [command for command in commands if " -P " not in command] == []
+    without_login = [command for command in commands if " -P " not in command]
+    assert without_login == ["mosquitto_sub -v -t sensors/#"]  # the recorder has it in a file
     assert "allow_anonymous" not in TEXT
