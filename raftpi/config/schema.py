@@ -197,7 +197,7 @@ _LAMP_MEANINGS: dict[str, str] = {
     "learner": "follower that receives missing data or has no vote yet",
     "election": "election, or waiting for the other boards at the first start",
     "offline": "daemon stopped",
-    "cut_off": "no connection to a majority",
+    "cut_off": "no connection to a quorum",
 }
 # GPIO 0 and 1 are reserved for the EEPROM of add-on boards.
 _FIRST_PIN, _LAST_PIN = 2, 27

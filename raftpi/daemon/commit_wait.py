@@ -102,6 +102,6 @@ class CommitWait:
 def _outage_event() -> NodeEvent:
     text = (
         f"has committed nothing for {shown_duration(COMMIT_WAIT_US)}, although writes wait for a "
-        f"majority. Unless `raftpi status --check` names another cause, {MTU_REMEDY}"
+        f"quorum. Unless `raftpi status --check` names another cause, {MTU_REMEDY}"
     )
     return NodeEvent(text=text, severity="error", fields=_FIELDS)

@@ -42,13 +42,13 @@ def no_writes(statuses: Sequence[NodeStatus], leader: NodeStatus | None) -> Prob
         absent |= {peer.name for peer in witness.peers if peer.silence_us >= COMMIT_WAIT_US // 2}
     if stuck and 2 * len(voters - stuck - absent) <= len(voters):
         remedy = f"check the disk of {join_names(sorted(stuck))}"
-        return Problem(Kind.NO_WRITES.id(), "no majority can store writes", remedy)
+        return Problem(Kind.NO_WRITES.id(), "no quorum can store writes", remedy)
     if not is_overdue:
         return None
     names = {witness.id: witness.name} | {peer.id: peer.name for peer in witness.peers}
     reason = (
         f"the leader {names.get(witness.leader, witness.leader)} has committed nothing for "
-        f"{shown_duration(witness.commit_wait_us, decimals=0)}, although writes wait for a majority"
+        f"{shown_duration(witness.commit_wait_us, decimals=0)}, although writes wait for a quorum"
     )
     return Problem(Kind.NO_WRITES.id(), reason, _remedy(statuses, voters - absent))
 

@@ -68,7 +68,7 @@ def bootstrap_progress(bootstrap: Bootstrap) -> NodeEvent | None:
         return NodeEvent(
             text=(
                 "has an empty data directory although the cluster exists: it does not vote and "
-                "does not count for a majority. Run `make boards`, or by hand `raftpi member add` "
+                "does not count for a quorum. Run `make boards`, or by hand `raftpi member add` "
                 "for a new node and `raftpi member replace` for a member. If the directory is on a "
                 "disk that is not mounted, mount it and restart instead. Do not put an older copy "
                 "back"
@@ -121,7 +121,7 @@ def member_lost_data(hello: Hello) -> NodeEvent:
     return NodeEvent(
         text=(
             f"{hello.name} (node {hello.node_id}) has an empty data directory: it does not count "
-            f"for a majority until it is replaced (`make boards`, or by hand "
+            f"for a quorum until it is replaced (`make boards`, or by hand "
             f"`raftpi member replace {hello.name}`)"
         ),
         severity="warning",

@@ -50,7 +50,7 @@ def add_fsck(commands: Commands) -> None:
 
 
 RECOVER = """\
-Use this if so many boards are lost for good that the others have no majority.
+Use this if so many boards are lost for good that the others have no quorum.
 Without --new-cluster nothing is changed: it shows what the remaining data
 directories hold, and what to do next.
 
@@ -61,7 +61,7 @@ interrupted."""
 
 
 def add_recover(commands: Commands) -> None:
-    text = "make a new cluster if the majority is lost for good"
+    text = "make a new cluster if the quorum is lost for good"
     example = (
         "sudo raftpi recover\n"
         "  sudo raftpi recover --new-cluster --lost pi2 pi3\n"
@@ -134,8 +134,8 @@ The node starts with an empty directory and a new replica id, receives all data
 from the leader, and then gets its vote back. You can repeat the command if it
 was interrupted."""
 FORCE = """\
-replace the directory even if it is intact, or if the other nodes have no majority. Data that only
-this node has is then lost. If no majority is left, the cluster stops for good; if all nodes do
+replace the directory even if it is intact, or if the other nodes have no quorum. Data that only
+this node has is then lost. If no quorum is left, the cluster stops for good; if all nodes do
 this, they create a new, empty cluster"""
 
 

@@ -17,8 +17,8 @@ _SENTENCES = {
     State.STOPPING: "{name} is stopped by the owner, but {board} still holds its lock",
     State.STOPPED: "{name} is stopped by the owner",
     State.NO_HOLDER: "{name} runs on no board",
-    State.NO_MAJORITY: "{name} stops without a majority",
-    State.NO_MAJORITY_SEEN: "{name} stops, unless the boards that do not answer have a majority",
+    State.NO_MAJORITY: "{name} stops without a quorum",
+    State.NO_MAJORITY_SEEN: "{name} stops, unless the boards that do not answer have a quorum",
     State.UNKNOWN: "it is not known where {name} runs",
 }
 # A panel in a terminal of 80 columns has room for 22 characters.
@@ -30,7 +30,7 @@ _CAPTIONS = {
     State.NOT_RENEWED: "held until lock ends",
     State.UNCONFIRMED: "held, unconfirmed",
     State.STOPPING: "told to stop",
-    State.NO_MAJORITY: "stops, no majority",
+    State.NO_MAJORITY: "stops, no quorum",
     State.NO_MAJORITY_SEEN: "last seen here",
     State.UNKNOWN: "last seen here",
 }
@@ -38,8 +38,8 @@ _EXPLANATIONS = {
     State.SILENT: "Services leave {board} when their locks end, unless only its daemon is stopped.",
     State.CUT_OFF: "Services leave {board} when their locks end.",
     State.RENEWED: "Only the daemon of {board} is away. Its services renew their locks, and stay.",
-    State.NO_MAJORITY: "Without a majority, services stop.",
-    State.NO_MAJORITY_SEEN: "Services stop, unless the boards that do not answer have a majority.",
+    State.NO_MAJORITY: "Without a quorum, services stop.",
+    State.NO_MAJORITY_SEEN: "Services stop, unless the boards that do not answer have a quorum.",
 }
 # For services without a board.
 _LISTS = {State.STOPPED: "Stopped by the owner", State.NO_HOLDER: "On no board"}

@@ -40,7 +40,7 @@ function summary({ cluster, isDisconnected, isResuming, refusal }) {
   if (isDisconnected) return [`${nameOf(home)} does not answer`, 'The page shows the last known state. Trying again.'];
   if (!quorum.has) return ['No quorum', `Writes fail until ${quorum.needed} nodes can reach each other.`];
   if (!cluster.leader) return ['Election', 'The nodes are electing a leader.'];
-  if (cluster.health?.problems.some(({ id }) => id === 'no_writes')) return ['No writes', `${nameOf(cluster.leader)} leads, but no majority stores its writes.`];
+  if (cluster.health?.problems.some(({ id }) => id === 'no_writes')) return ['No writes', `${nameOf(cluster.leader)} leads, but no quorum stores its writes.`];
   const followers = nodes.filter(({ lamp }) => lamp.color === 'green').map((node) => node.name);
   const problems = nodes.filter((node) => node.lamp.color === 'red' && (node.online || !cluster.silent.includes(node.name)))
     .map((node) => `${node.name} ${node.lamp.meaning.replace(/^(?!needs)/, 'is ')}.`);

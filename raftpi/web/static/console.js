@@ -106,7 +106,7 @@ customElements.define('raft-console', class extends PageElement {
           autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false" aria-describedby="help-command"></textarea>
         <button ?disabled=${isDisabled}>Run</button>
       </form>
-      ${help('command', 'SET key value, GET key, CAS key old new, DEL key, LIST prefix. Put quotes around a key that contains spaces. Committed: a majority has stored it on disk. Failed: nothing was changed. Unknown: no answer came, so the command may or may not have been run.')}
+      ${help('command', 'SET key value, GET key, CAS key old new, DEL key, LIST prefix. Put quotes around a key that contains spaces. Committed: a quorum has stored it on disk. Failed: nothing was changed. Unknown: no answer came, so the command may or may not have been run.')}
       <p class="row">${(prefixes ? [] : EXAMPLES.filter((example) => mayWrite !== false || isRead(example))).map((example) => html`
         <button ?disabled=${isDisabled} aria-describedby="help-example" @click=${() => this.enqueue(example)}><code>${example}</code></button>`)}</p>
       ${prefixes ? '' : help('example', 'Click on a command to run it.')}

@@ -73,7 +73,7 @@ def test_without_arguments_it_only_says_what_is_left(
     assert code == 0
     assert f"{tmp_path}/data  pi1      3           4     1  pi1 pi2 pi3" in out
     assert "If 2 of pi1, pi2, pi3 can still start, start them: then nothing is lost" in out
-    assert "If 2 of them came back with their old data, they would be a majority" in out
+    assert "If 2 of them came back with their old data, they would be a quorum" in out
     assert "sudo raftpi recover --new-cluster --lost pi2 pi3" in out
     assert sorted(tmp_path.rglob("*")) == before
 
@@ -124,7 +124,7 @@ def test_all_lost_boards_must_be_named(
     code, _, err = run(*words, "--new-cluster", *lost)
     assert code == 1
     assert reason in err
-    assert "a majority of the old cluster" in err
+    assert "a quorum of the old cluster" in err
     assert not (tmp_path / "data" / "set-aside-1").exists()
 
 

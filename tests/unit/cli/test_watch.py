@@ -81,7 +81,7 @@ def test_a_lost_majority_and_its_end_are_told(client: FakeClient, run: Run) -> N
     code, out, err = run("watch")
     assert (code, out) == (0, "57\tput\troom/a\ttwo\\nlines\n")
     assert err == (
-        "raftpi: no node has contact to a majority: newer changes may be missing\n"
+        "raftpi: no node has contact to a quorum: newer changes may be missing\n"
         "raftpi: the quorum is back: no change is missing\n"
     )
 

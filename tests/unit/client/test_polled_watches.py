@@ -151,7 +151,7 @@ def test_a_watch_is_stale_until_the_event_after_the_missed_changes(cluster, clie
     assert (watch.wait(0), watch.is_stale, watch.stale_reason) == (None, False, "")
     cluster.stale = {1, 2, 3}
     assert watch.wait(10).is_stale
-    assert (watch.is_stale, watch.stale_reason) == (True, "no node has contact to a majority")
+    assert (watch.is_stale, watch.stale_reason) == (True, "no node has contact to a quorum")
     for name in (b"a1", b"a2"):
         cluster.put(name, b"")
         cluster.run(Transaction(ttl_ms=60_000))

@@ -77,12 +77,12 @@ def test_a_service_waits_in_the_pause_of_locks_on_every_screen():
             "+++",
             "heater is stopped by the owner, but pi3 still holds its lock",
         ),
-        (holders(), "--x", "heater stops without a majority"),
-        (holders(), "xxx", "heater stops without a majority"),
-        (None, "-xx", "heater stops without a majority"),
-        (holders(), "xx-", "heater stops without a majority"),
-        (holders(), "x--", "heater stops, unless the boards that do not answer have a majority"),
-        (None, "x--", "heater stops, unless the boards that do not answer have a majority"),
+        (holders(), "--x", "heater stops without a quorum"),
+        (holders(), "xxx", "heater stops without a quorum"),
+        (None, "-xx", "heater stops without a quorum"),
+        (holders(), "xx-", "heater stops without a quorum"),
+        (holders(), "x--", "heater stops, unless the boards that do not answer have a quorum"),
+        (None, "x--", "heater stops, unless the boards that do not answer have a quorum"),
         (holders(), "++", "heater runs on pi3"),
         (holders(), "---", "it is not known where heater runs"),
         (holders(at_s=-20), "+++", "it is not known where heater runs"),
@@ -214,7 +214,7 @@ def test_the_move_from_a_dead_holder_counts_from_its_last_renewal():
 def test_after_an_outage_only_renewals_show_that_a_service_runs():
     screen = Screen()
     screen.look("+++", 35)
-    assert screen.look("xxx", 35, 35) == ["Without a majority, services stop."]
+    assert screen.look("xxx", 35, 35) == ["Without a quorum, services stop."]
     assert screen.look("+++", 35, 36, 35, 34, term=5) == []
     assert screen.state is State.UNCONFIRMED
     assert screen.look("+++", 35, 34, term=5) == ["heater runs on pi3."]

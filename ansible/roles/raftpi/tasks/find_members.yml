@@ -22,7 +22,7 @@
   ansible.builtin.assert:
     that: raftpi_cluster.command_host != ""
     fail_msg: >-
-      No board that can be reached follows a leader. A majority of the members must run: see raftpi status. If boards
+      No board that can be reached follows a leader. A quorum of the members must run: see raftpi status. If boards
       are lost for good, run `make boards-recover`
     quiet: true
   when: not ansible_check_mode
