@@ -4,9 +4,12 @@ The gateway's own client may do everything. So each message is checked here, jus
 """
 
 from collections.abc import AsyncIterator
+from functools import partial
 
 from raftpi.client import AsyncClient, Committed, TimeToLive
-from raftpi.command import Listing, Operation, Query
+from raftpi.client.core.list_calls import PAGE_COUNT, Page, page_with_leases
+from raftpi.client.tools.own_calls import make_async_call
+from raftpi.command import List, Listing, Operation, Query
 from raftpi.coordination import (
     ClientCommand,
     DescribeLease,
@@ -18,6 +21,8 @@ from raftpi.coordination import (
 from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, Unavailable
 from raftpi.rights import Message, Rights, lease_of
 from raftpi.web.watches import SharedWatches
+
+PAGE_TIMEOUT_US = 5_000_000
 
 
 class CheckedClient:
@@ -35,6 +40,12 @@ class CheckedClient:
     async def ask(self, query: Query) -> Listing:
         self.check(query)
         return await self._client.ask(query)
+
+    async def page(self, prefix: bytes, after: bytes) -> Page:
+        """Return the entries behind the key `after`. Those of a lease are `LeasedEntry`."""
+        self.check(List(prefix=prefix, after=after, limit=PAGE_COUNT))
+        call = partial(page_with_leases, prefix=prefix, after=after, timeout_us=PAGE_TIMEOUT_US)
+        return await make_async_call(self._client, call)
 
     async def ttl(self, key: bytes) -> TimeToLive | None:
         self.check(DescribeLease(key=key))

@@ -13,13 +13,14 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from raftpi.client import Committed
+from raftpi.client.core.list_calls import LeasedEntry
 from raftpi.client.tools.text_commands import (
     ListKeys,
     TextCommand,
     parse_text_command,
     unchanged_reason,
 )
-from raftpi.command import CompareAndSwap, Delete, Get, Item, List, NotWritten, Put, Written
+from raftpi.command import CompareAndSwap, Delete, Get, Item, NotWritten, Put, Written
 from raftpi.coordination import (
     Changed,
     ClientCommand,
@@ -34,7 +35,7 @@ from raftpi.coordination import (
 )
 from raftpi.errors import LeaseLost
 from raftpi.formats.json_documents import Document, check_fields, parse_transaction
-from raftpi.formats.json_entries import entry_document, json_text
+from raftpi.formats.json_entries import entry_document, json_text, lease_mark
 from raftpi.formats.units import parse_duration_s
 from raftpi.web.checked_client import CheckedClient
 from raftpi.web.endpoint import (
@@ -76,7 +77,6 @@ from raftpi.web.watches import SharedWatches, WatchStream, while_connected
 
 # How often a conditional write is tried again because another write has changed the key.
 ATTEMPT_COUNT = 20
-PAGE_SIZE = 1000
 BYTES_TYPE = "application/octet-stream"
 NO_LEASE = "there is no such lease, or it has ended"
 # How long a request may wait for a change of a key or lock.
@@ -405,8 +405,13 @@ async def _read(client: CheckedClient, command: Get | ListKeys) -> Document:
 
 
 async def _page(client: CheckedClient, prefix: bytes, after: bytes) -> Document:
-    page = await read_result(client.ask(List(prefix=prefix, after=after, limit=PAGE_SIZE)))
-    return {"items": [_document(item) for item in page.items], "more": page.more}
+    page = await read_result(client.page(prefix, after))
+    items = [
+        entry_document(entry.key, entry.value, entry.revision)
+        | lease_mark(is_leased=isinstance(entry, LeasedEntry))
+        for entry in page.entries
+    ]
+    return {"items": items, "more": page.last_key is not None}
 
 
 def _document(item: Item) -> Document:
@@ -439,7 +444,14 @@ _ENTRY = object_schema(
     value=nullable(TEXT),
     revision=COUNT,
 )
-_PAGE = object_schema(items=list_of(_ENTRY), more=BOOLEAN)
+_LEASED = {"const": True, "description": "the key has a TTL or a lease"}
+_LISTED = object_schema(
+    {"key_base64": TEXT, "value_base64": TEXT, "leased": _LEASED},
+    key=nullable(TEXT),
+    value=nullable(TEXT),
+    revision=COUNT,
+)
+_PAGE = object_schema(items=list_of(_LISTED), more=BOOLEAN)
 # The outcome of a command for transactions, leases or locks.
 CHANGED = object_schema(
     {"lease": COUNT, "ttl_s": NUMBER}, outcome={"const": "committed"}, revision=COUNT, count=COUNT

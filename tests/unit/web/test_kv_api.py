@@ -114,6 +114,14 @@ def test_a_write_without_an_answer_is_unknown(cluster: FakeCluster, http: TestCl
     assert (answer.status_code, answer.json()["outcome"]) == (503, "failed")
 
 
+def test_a_page_marks_the_keys_that_expire(http: TestClient) -> None:
+    http.put("/v1/kv/door/guest?ttl=1h", content="1234")
+    http.put("/v1/kv/door/owner", content="4711")
+    for page in http.get("/v1/kv"), http.post("/client/submit", json={"op": "list"}):
+        marks = {item["key"]: item.get("leased") for item in page.json()["items"]}
+        assert marks == {"door/guest": True, "door/owner": None}
+
+
 def test_entries_are_returned_in_pages(cluster: FakeCluster, http: TestClient) -> None:
     for number in range(1001):
         cluster.client.write(Put(key=b"k%04d" % number, value=b"v"))
