@@ -13,46 +13,55 @@ from raftpi.system.date import Date
 
 
 class UnexpiredKeys:
-    """The keys of a file that are not known to have expired at one moment."""
+    """The keys of a file that are not known to have expired at one moment.
 
-    def __init__(self, source: KeyFile, now: Date) -> None:
-        self._source = source
+    `expired` has the others, once all keys were read.
+    """
+
+    def __init__(self, source: KeyFile, now: Date, prefixes: tuple[bytes, ...] = (b"",)) -> None:
+        """Only keys with these prefixes count."""
+        self.expired: list[bytes] = []
+        self._source, self._prefixes = source, prefixes
         self._age_ms = least_age_ms(source.header, now)
         self._now_us = clock.now_us()
+        self._expiring_count = 0
+
+    @property
+    def has_age(self) -> bool:
+        """Whether it is known how old the file is. If not, its keys get all their time."""
+        return self._age_ms is not None
 
     def __iter__(self) -> Iterator[Item]:
         """Read the file from its beginning. Raises what `KeyFile.items` does."""
-        return after(self._source.items(), self._age_ms or 0)
+        self.expired, self._expiring_count = [], 0
+        for item in self._source.items():
+            if not item.key.startswith(self._prefixes):
+                continue
+            if not isinstance(item, ExpiringItem):
+                yield item
+                continue
+            self._expiring_count += 1
+            if left := list(after([item], self._age_ms or 0)):
+                yield from left
+            else:
+                self.expired.append(item.key)
 
     def is_kept_by(self, found: TimeToLive | None, left_ms: int) -> bool:
-        """Return whether a key that was written since the backup expires, and not too early.
+        """Return whether a key of the cluster expires, and not before the file's key would.
 
         `found` is what the cluster has just said of it, and `left_ms` what this object has yielded.
         """
-        if found is None or found.ttl_s is None or found.left_s is None:
+        if found is None or found.left_s is None:
             return False
-        if self._age_ms is None:  # then `left_ms` counts from the backup
-            return round(1000 * found.ttl_s) >= left_ms
         return 1000 * found.left_s + (clock.now_us() - self._now_us) / 1000 >= left_ms
 
-    def report(self, prefixes: tuple[bytes, ...] = (b"",)) -> list[bytes]:
-        """Say what becomes of the keys with these prefixes, and return those that have expired."""
-        header = self._source.header
-        if header is None or not header.has_ttls:
-            return []
-        expiring = (
-            item
-            for item in self._source.items()
-            if isinstance(item, ExpiringItem) and item.key.startswith(prefixes)
-        )
-        if self._age_ms is None:
-            if count := sum(1 for _ in expiring):
-                print_note(
-                    f"keys that get the whole time that was left at the backup: {count}. Its age "
-                    "is unknown, because a clock was not synchronised then or is not now"
-                )
-            return []
-        expired = [item.key for item in expiring if item.left_ms <= self._age_ms]
-        if expired:
-            print_note(f"keys that have expired since the backup are left out: {len(expired)}")
-        return expired
+    def report(self) -> None:
+        """Say what has become of a backup's keys with a TTL, once all keys were read."""
+        if self.expired:
+            count = len(self.expired)
+            print_note(f"keys that have expired since the backup are left out: {count}")
+        elif self._expiring_count and self._source.header is not None and not self.has_age:
+            print_note(
+                f"keys that get the whole time that was left at the backup: {self._expiring_count}"
+                ". Its age is unknown, because a clock was not synchronised then or is not now"
+            )

@@ -48,7 +48,7 @@ class KeySpool:
     Invariant: `_sorted` has keys in their order. `_later` has the keys that were reported again or
     out of order, with the place of the last value in `_changes`, or -1 if it was deleted.
 
-    `left_out` has the keys whose lease a program renews, or that a read of lasting keys has hidden.
+    `left_out` has the keys that were written with a lease, and not with a TTL.
     """
 
     def __init__(self, directory: str | None) -> None:
@@ -58,7 +58,6 @@ class KeySpool:
         self._changes = TemporaryFile(dir=directory)  # noqa: SIM115
         self._later: dict[bytes, int] = {}
         self.left_out: set[bytes] = set()
-        self._has_seen_ttl = False
         self._last = b""
 
     def __enter__(self) -> "KeySpool":
@@ -82,8 +81,7 @@ class KeySpool:
         """Store a key, or forget it if it has no value. See `Client.read_node`."""
         key, value = change.key, change.value
         lease, ttl_ms = (change.lease, change.ttl_ms) if isinstance(change, LeasedKey) else (0, 0)
-        self._has_seen_ttl |= ttl_ms > 0
-        if (lease and not ttl_ms) or (value is None and key > self._last):
+        if lease and not ttl_ms:
             self.left_out.add(key)
             value = None
         else:
@@ -101,10 +99,6 @@ class KeySpool:
                 file.write(value)
             except OSError as error:
                 raise self._failure(error) from error
-
-    def has_ttls(self) -> bool:
-        """Return whether an existing key has a time to live."""
-        return self._has_seen_ttl and any(isinstance(item, ExpiringItem) for item in self)
 
     def _failure(self, error: OSError) -> RaftpiError:
         return RaftpiError(

@@ -16,11 +16,11 @@ def read_stale(
     prefix: bytes,
     *,
     exact: bool = False,
-    lasting: bool = False,
 ) -> dict[str, object]:
     """Read keys from the node that has applied the most, and print a warning.
 
-    Return the fields for the JSON. Arguments and exceptions: see `Client.read_node`.
+    A key with a TTL or a lease comes as a `LeasedKey`, with its whole TTL. Return the fields for
+    the JSON. Arguments and exceptions: see `Client.read_node`.
     """
     statuses = client.status()
     if not statuses:
@@ -32,7 +32,7 @@ def read_stale(
     )
     if not node.applied_index:
         raise Unavailable(f"{node.name} has no keys in memory. If it has a data directory, {hint}")
-    revision = client.read_node(node.id, take, prefix, exact=exact, lasting=lasting, stale=True)
+    revision = client._read_with_leases(node.id, take, prefix, exact=exact, stale=True)
     print_note(
         f"STALE: {node.name} alone says what it knew at revision {revision}. "
         "Newer writes may be missing"

@@ -4,25 +4,25 @@ import os
 import stat
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from itertools import count as numbers
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Protocol
+from typing import IO, TYPE_CHECKING
 
 from raftpi.cli.connection import config_path, connect, find
 from raftpi.cli.key_spool import KeySpool, roomier_directory, spool_directory
+from raftpi.cli.node_read import read_keys, statuses_with_data
 from raftpi.cli.output import counted_keys, left_out_note, print_json, print_line, print_note, shown
 from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import has_config
 from raftpi.command import Item
-from raftpi.coordination import KeyChange, LeasedKey
-from raftpi.errors import PermissionDenied, RaftpiError, Refused, Timeout, Unavailable, UsageError
+from raftpi.errors import RaftpiError, UsageError
 from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
-from raftpi.health.several_clusters import main_cluster_id
+from raftpi.kv.first_state import kept_item
 from raftpi.recovery.backup_file import (
     BackupHeader,
     KeyFile,
@@ -32,22 +32,15 @@ from raftpi.recovery.backup_file import (
     write_backup,
 )
 from raftpi.recovery.copies import choose, copies_in, forgotten_in, names_from
-from raftpi.status import NodeStatus
 from raftpi.system.date import current_date
 from raftpi.system.durable_file import new_file, rename_to_free, sync_directory_if_possible
 from raftpi.system.portable import drop_cached_pages
-from raftpi.system.wording import join_names
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from raftpi.client import Client
 
 STANDARD = "-"  # standard input or output instead of a file
-# How often all keys are read once more if too much was written meanwhile.
-AGAIN_COUNT = 3
-# Nodes of this release do not tell which keys have a TTL.
-RELEASE_WITHOUT_TTLS = "0.9.0"
 
 
 # --- backup ---------------------------------------------------------------------------------
@@ -329,97 +322,18 @@ def _write(file: IO[bytes], header: BackupHeader, keys: Iterable[Item], is_compr
 # --- reading the cluster --------------------------------------------------------------------
 
 
-class KeySink(Protocol):
-    """Takes the keys of `Client.read_node`, and forgets them before another attempt."""
-
-    def clear(self) -> None: ...
-
-    def take(self, change: KeyChange, /) -> None: ...
-
-
 def _read_all(arguments: "Namespace", keys: KeySpool) -> BackupHeader:
     """Read the keys of a backup, say how many are left out, and return what it says of them."""
     with connect(arguments) as client:
         statuses = statuses_with_data(client)
-        old = [status.name for status in statuses if status.version == RELEASE_WITHOUT_TTLS]
-        if old:
-            revision = read_keys(arguments, client, statuses, keys, lasting=True)
-        else:
-            revision = _from_any_node(
-                arguments, statuses, keys, lambda node: client._read_for_backup(node, keys.take)
-            )
+        revision = read_keys(arguments, client, statuses, keys, b"", with_time_left=True)
         # The level may have been raised meanwhile.
         statuses += [one for one in client.status() if one.cluster_id == statuses[0].cluster_id]
-    if keys.left_out and old:
-        print_note(
-            f"keys with a TTL or a lease are left out: {len(keys.left_out)}. To save "
-            f"those with a TTL, upgrade {join_names(old)}"
-        )
-    elif keys.left_out:
-        print_note(left_out_note(len(keys.left_out)))
+    _note_left_out(len(keys.left_out))
     now = current_date()
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now.time_s))
     header = header_of(statuses, revision, made=made)
-    return replace(header, has_ttls=keys.has_ttls(), is_clock_synchronised=now.is_synchronised)
-
-
-def statuses_with_data(client: "Client") -> list[NodeStatus]:
-    """Return the nodes with data of the main cluster. Raises Unavailable without a majority."""
-    client.get("?")  # says why, if nobody can be read
-    statuses = [status for status in client.status() if status.applied_index]
-    if not statuses:
-        raise Unavailable("no node that answers has any keys yet")
-    if len({status.cluster_id for status in statuses}) > 1:
-        print_note("the boards are separate clusters, and only one is read: see `raftpi status`")
-    cluster_id = main_cluster_id(statuses)
-    return [status for status in statuses if status.cluster_id == cluster_id]
-
-
-def read_keys(
-    arguments: "Namespace",
-    client: "Client",
-    statuses: Sequence[NodeStatus],
-    keys: KeySink,
-    prefix: bytes = b"",
-    *,
-    lasting: bool,
-) -> int:
-    """Read keys from one node, and return their revision. See `Client.read_node`."""
-    return _from_any_node(
-        arguments,
-        statuses,
-        keys,
-        lambda node: client.read_node(node, keys.take, prefix, lasting=lasting),
-    )
-
-
-def _from_any_node(
-    arguments: "Namespace",
-    statuses: Sequence[NodeStatus],
-    keys: KeySink,
-    read: Callable[[int], int],
-) -> int:
-    """Call `read` with the id of one node after the other, and return its first result.
-
-    Followers are asked first, and of these the one on this machine.
-    """
-    near = {node.id for node in find(arguments).nodes if node.client.startswith("ipc:")}
-    order = sorted(statuses, key=lambda one: (one.role == "leader", one.id not in near))
-    again_count = AGAIN_COUNT
-    while True:
-        status = order.pop(0)
-        keys.clear()
-        try:
-            return read(status.id)
-        except PermissionDenied:
-            raise
-        except (Refused, Timeout, Unavailable) as error:
-            if isinstance(error, Refused) and again_count:
-                again_count -= 1
-                order.append(status)
-            if not order:
-                raise
-            print_note(f"{status.name}: {error}")
+    return replace(header, is_clock_synchronised=now.is_synchronised)
 
 
 # --- export ---------------------------------------------------------------------------------
@@ -435,9 +349,10 @@ def export(arguments: "Namespace") -> int:
     with KeySpool(spool_directory()) as keys:
         with connect(arguments) as client:
             if arguments.stale:
-                read_stale(client, keys.take, prefix, lasting=True)
+                read_stale(client, keys.take, prefix)
             else:
-                read_keys(arguments, client, statuses_with_data(client), keys, prefix, lasting=True)
+                statuses = statuses_with_data(client)
+                read_keys(arguments, client, statuses, keys, prefix, with_time_left=True)
         _print_lines(keys, prefix, is_stale=arguments.stale)
         _note_left_out(len(keys.left_out))
     return 0
@@ -456,19 +371,25 @@ def _export_directory(arguments: "Namespace", path: str, prefix: bytes) -> int:
     )
     if held.damage:
         print_note(f"{path} is damaged, so more may be missing: {held.damage}")
-    keys = (item for item in machine.lasting_items() if item.key.startswith(prefix))
-    _print_lines(keys, prefix, is_stale=True)
-    found = (change for change in machine.all_keys() if change.key.startswith(prefix))
-    _note_left_out(sum(isinstance(change, LeasedKey) for change in found))
+    left_out_count = 0
+
+    def kept_items() -> Iterator[Item]:
+        nonlocal left_out_count
+        for found in machine.all_keys():
+            if found.key.startswith(prefix):
+                if item := kept_item(found):
+                    yield item
+                else:
+                    left_out_count += 1
+
+    _print_lines(kept_items(), prefix, is_stale=True)
+    _note_left_out(left_out_count)
     return 0
 
 
 def _note_left_out(key_count: int) -> None:
     if key_count:
-        print_note(
-            f"keys with a TTL or a lease are left out: {key_count}. "
-            "`raftpi backup` saves those with a TTL"
-        )
+        print_note(left_out_note(key_count))
 
 
 def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None:
@@ -483,6 +404,4 @@ def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None
     sys.stdout.buffer.write(lines)
     sync_stream(sys.stdout.buffer)
     if prefix and not has_keys and sys.stdout.isatty():
-        print_note(
-            f"no lasting key starts with {shown(prefix)}. To write a file: raftpi export > NEW_FILE"
-        )
+        print_note(f"no key starts with {shown(prefix)}. To write a file: raftpi export > NEW_FILE")

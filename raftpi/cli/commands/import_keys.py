@@ -1,48 +1,71 @@
-"""The command `import`: writes the keys of a file into the running cluster."""
+"""The command `import`: writes the keys of a file or a directory into the running cluster."""
 
+import os
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import replace
-from hashlib import blake2b
-from itertools import groupby
-from operator import itemgetter
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, TYPE_CHECKING, cast
 
-from raftpi.cli.commands.backup import STANDARD, read_keys, statuses_with_data
-from raftpi.cli.connection import connect
+from raftpi.cli.commands.backup import STANDARD
 from raftpi.cli.expired_keys import UnexpiredKeys
+from raftpi.cli.key_diff import difference_document, print_difference
+from raftpi.cli.key_import.comparison import (
+    check_rights,
+    check_sizes,
+    find_changes,
+    try_largest_value,
+)
+from raftpi.cli.key_import.directory import file_items, files_in
+from raftpi.cli.key_import.target import TargetCluster
+from raftpi.cli.key_import.transaction import commit, revert_command, transaction_of
+from raftpi.cli.key_import.wanted_keys import Changes, WantedKeys
+from raftpi.cli.key_import.writer import KeyWriter
 from raftpi.cli.key_spool import spool_directory
-from raftpi.cli.output import counted_keys, print_json, print_line, print_note, repeatable, shown
-from raftpi.command import Delete, Item, Put
-from raftpi.coordination import TRANSACTION_COUNT, KeyChange, Transaction
+from raftpi.cli.output import (
+    counted_keys,
+    json_line,
+    print_json,
+    print_line,
+    print_note,
+    repeatable,
+    shown,
+)
+from raftpi.command import Delete, Put
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
-from raftpi.kv.first_state import ExpiringItem
+from raftpi.formats.json_entries import json_text
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.key_documents import AS_DETECTED, ImportOptions
 from raftpi.recovery.salvage import SeveralBackups
 from raftpi.system.date import current_date
-from raftpi.text import common_prefix
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from raftpi.client import Client
-
-# The largest transaction that is written. A cluster may allow less.
-BATCH_BYTES = 128 * 1024
-DIGEST_BYTES = 16
-# If the values need more memory than this, the file is read a second time.
-KEPT_BYTES = 32 * 1024 * 1024
-# No key can have this revision, so a write that requires it changes nothing.
-NEVER = 1 << 62
-
 
 @repeatable()
 def import_keys(arguments: "Namespace") -> int:
-    """Write the keys of a file that the cluster does not have yet, or with another value."""
+    """Write the keys of a file or a directory that the cluster lacks, or has with another value."""
+    with TargetCluster(arguments) as target:
+        if not arguments.file:  # `Path` would take it for the working directory
+            raise UsageError("FILE must not be empty")
+        if arguments.file != STANDARD and Path(arguments.file).is_dir():
+            _import_directory(target, Path(arguments.file))
+        else:
+            _import_file(target)
+    return 0
+
+
+def _import_file(target: TargetCluster) -> None:
+    arguments = target.arguments
+    if arguments.prefix is not None or arguments.delete:
+        if arguments.file != STANDARD and not Path(arguments.file).exists():
+            raise UsageError(f"the directory {arguments.file} does not exist. Nothing was changed")
+        raise UsageError(
+            "--prefix and --delete need a directory. For some keys of a backup, use `raftpi "
+            "restore FILE --prefix P`"
+        )
     if arguments.object and arguments.skip_damaged:
         raise UsageError(
             "--skip-damaged needs a line for each key, so it cannot be used with --object"
@@ -50,15 +73,56 @@ def import_keys(arguments: "Namespace") -> int:
     if arguments.values == "base64" and arguments.skip_damaged:
         raise UsageError("--skip-damaged is for backups and exports, not for --values base64")
     options = ImportOptions(arguments.object, arguments.values or "", arguments.skip_leased)
-    with open_keys(arguments.file, skips_damage=arguments.skip_damaged, options=options) as source:
-        return write_differences(arguments, source, (b"",))
+    with open_keys(
+        arguments.file, target, skips_damage=arguments.skip_damaged, options=options
+    ) as source:
+        write_differences(target, source, (b"",))
+
+
+def _import_directory(target: TargetCluster, directory: Path) -> None:
+    """Make the keys of the prefix equal to the files, in one transaction."""
+    arguments = target.arguments
+    for name in ("object", "values", "skip-leased", "skip-damaged"):
+        if getattr(arguments, name.replace("-", "_")):
+            raise UsageError(f"--{name} is for a file with JSON, but {directory} is a directory")
+    prefix = os.fsencode(arguments.prefix or "")
+    if not prefix.endswith(b"/"):
+        raise UsageError("a directory needs a prefix that ends with /, like --prefix site/")
+    files = files_in(directory)
+    limit_bytes = target.value_limit_bytes()
+    wanted = WantedKeys(target, file_items(directory, files, prefix, limit_bytes), (prefix,))
+    deletes_below = (prefix,) if arguments.delete else ()
+    changes = find_changes(
+        target, wanted, deletes_below=deletes_below, tells_lasting=True, keeps_old=True
+    )
+    _note_spared(changes)
+    check_sizes(target, wanted)
+    transaction = transaction_of(changes, limit_bytes)
+    if arguments.dry_run:
+        _print_dry_run(arguments, changes, {})
+        return
+    revision = revert = None
+    if changes.count:
+        _note_plan(arguments, changes)
+        revision = commit(target, transaction)
+        revert = revert_command(target, changes, prefix, revision)
+    _print_result(arguments, changes, {"revision": revision, "revert": revert})
+    if revert and not arguments.json:
+        print_line(f"to undo this, while the history reaches back that far: {revert}")
 
 
 @contextmanager
 def open_keys(
-    name: str, *, skips_damage: bool = False, options: ImportOptions = AS_DETECTED
+    name: str,
+    target: TargetCluster | None,
+    *,
+    skips_damage: bool = False,
+    options: ImportOptions = AS_DETECTED,
 ) -> Iterator[KeyFile]:
-    """Open a file with keys, or standard input, and say what is skipped. See `KeyFile`."""
+    """Open a file with keys, or standard input, and say what is skipped. See `KeyFile`.
+
+    `target` is the running cluster that the keys are for, if there is one.
+    """
     with ExitStack() as stack:
         file: IO[bytes]
         if name != STANDARD:
@@ -73,7 +137,13 @@ def open_keys(
             copy = stack.enter_context(TemporaryFile(dir=spool_directory()))
             file = cast(IO[bytes], _SeekablePipe(file, copy))
         try:
-            source = KeyFile(file, name, skips_damage=skips_damage, options=options)
+            source = KeyFile(
+                file,
+                name,
+                skips_damage=skips_damage,
+                options=options,
+                value_limit_bytes=target.value_limit_bytes if target else None,
+            )
         except SeveralBackups:
             raise
         except Refused as damage:
@@ -108,78 +178,46 @@ class _SeekablePipe:
 
 
 def write_differences(
-    arguments: "Namespace",
+    target: TargetCluster,
     source: KeyFile,
     prefixes: tuple[bytes, ...],
     *,
     deletes_others: bool = False,
-) -> int:
+) -> None:
     """Write the keys with these prefixes that differ, and print how many.
 
     All keys of the file are checked before. `deletes_others`: delete the keys that are not in it.
     """
-    unexpired = UnexpiredKeys(source, current_date())
-    wanted = _WantedKeys(source, unexpired, prefixes)
+    arguments = target.arguments
+    unexpired = UnexpiredKeys(source, current_date(), prefixes)
+    wanted = WantedKeys(target, unexpired, prefixes, source.mistake)
     for note in source.notes:
         print_note(note)
-    _check_prefixes(prefixes, wanted.digests, unexpired.report(prefixes))
-    with connect(arguments) as client:
-        if wanted.digests or deletes_others:
-            names = prefixes if deletes_others else wanted.digests
-            # Only a backup says that a key is lasting. In other files, the value alone counts.
-            if source.header is not None:
-                _compare(arguments, client, wanted, names, lasting=True)
-            if source.header is None or wanted.expiring:
-                _compare(arguments, client, wanted, names, lasting=False)
-            for key, left_ms in wanted.rewritten_keys():
-                if not unexpired.is_kept_by(client.ttl(key), left_ms):
-                    wanted.present.remove(key)
-        written = wanted.digests.keys() - wanted.present
-        deleted = sorted(key for key in wanted.others if key.startswith(prefixes))
-        deleted = deleted if deletes_others else []
-        if written or deleted:
-            text = f"writes {counted_keys(len(written))} of {len(wanted.digests)}"
-            print_note(text + (f", and deletes {len(deleted)}" if deletes_others else ""))
-            _check_rights(client, [*wanted.digests, *deleted])
-            wanted.check_sizes(client)
-        writer = _KeyWriter(client)
-        try:
-            if written:
-                _put_all(writer, wanted, written)
-            for key in deleted:
-                writer.add(Delete(key=key))
-            writer.flush()
-        except RaftpiError as error:
-            count = len(written) + len(deleted)
-            advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"
-            print_note(f"{writer.done_count} of {count} are done{advice}")
-            raise
-    if arguments.json:
-        same_count = len(wanted.digests) - len(written)
-        counts = {"written": len(written), "deleted": len(deleted), "unchanged": same_count}
-        print_json({**counts, "damage": source.damage} if source.damage else counts)
-    else:
-        text = f"{counted_keys(len(written))} written" + (
-            f", {len(deleted)} deleted" if deleted else ""
-        )
-        if not written and not deleted:
-            text = "nothing to do: all keys are there already"
-            if not wanted.digests:
-                text = "nothing to do: there are no keys to write"
-        print_line(text)
-    return 0
-
-
-def _put_all(writer: "_KeyWriter", wanted: "_WantedKeys", keys: set[bytes]) -> None:
-    """Write these keys. The lasting ones come first, because they fit into large transactions."""
-    for key, value in wanted.pairs():
-        if key in keys and key not in wanted.expiring:
-            writer.add(Put(key=key, value=value))
-    for item in wanted.expiring_items() if keys & wanted.expiring.keys() else ():
-        if item.key in keys:
-            writer.use_lease(item.lease, item.left_ms)
-            writer.add(Put(key=item.key, value=item.value))
-    writer.use_lease(0, 0)
+    unexpired.report()
+    _check_prefixes(prefixes, wanted.values, unexpired.expired)
+    changes = find_changes(
+        target,
+        wanted,
+        deletes_below=prefixes if deletes_others else (),
+        # People write lines without a thought of TTLs, but a backup has all of them.
+        tells_lasting=source.header is not None,
+        keeps_old=arguments.dry_run,
+        times=unexpired,
+    )
+    _note_spared(changes)
+    damage: dict[str, object] = {"damage": source.damage} if source.damage else {}
+    if arguments.dry_run:
+        check_sizes(target, wanted)
+        _print_dry_run(arguments, changes, damage)
+        return
+    if changes.count:
+        _note_plan(arguments, changes)
+        check_rights(target.client, [*wanted.values, *changes.deleted])
+        check_sizes(target, wanted)
+        if wanted.values:
+            try_largest_value(target.client, wanted)
+        _write_in_batches(KeyWriter(target.client), changes)
+    _print_result(arguments, changes, damage)
 
 
 def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> None:
@@ -191,205 +229,74 @@ def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> Non
             )
 
 
-def _compare(
-    arguments: "Namespace",
-    client: "Client",
-    wanted: "_WantedKeys",
-    names: Collection[bytes],
-    *,
-    lasting: bool,
-) -> None:
-    """Give `wanted` at least those keys of the cluster that begin with one of the names."""
-    statuses = statuses_with_data(client)
-
-    def read(prefix: bytes) -> None:
-        wanted.prefix, wanted.reads_lasting = prefix, lasting
-        read_keys(arguments, client, statuses, wanted, prefix, lasting=lasting)
+def _write_in_batches(writer: KeyWriter, changes: Changes) -> None:
+    def puts(keys: list[bytes]) -> Iterator[Put]:
+        return (Put(key=key, value=changes.wanted.values[key]) for key in keys)
 
     try:
-        _within_rights(names, read)
-    except PermissionDenied:
-        _check_rights(client, names)  # the right to write is needed, and includes reading
+        writer.write(puts(changes.lasting))
+        if changes.expiring:
+            writer.write_expiring((ttl_ms, puts(keys)) for ttl_ms, keys in changes.expiring)
+        writer.write(map(Delete, changes.deleted))
+    except RaftpiError as error:
+        advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"
+        print_note(f"{writer.done_count} of {changes.count} are done{advice}")
         raise
 
 
-def _within_rights(names: Iterable[bytes], use: Callable[[bytes], None]) -> None:
-    """Call `use` with prefixes that cover all names: with longer ones where it is denied.
-
-    A client does not know its rights. Raises PermissionDenied if a whole name is denied.
-    """
-    groups = [sorted(names)]
-    while groups:
-        group = groups.pop()
-        prefix = common_prefix(group)
-        try:
-            use(prefix)
-        except PermissionDenied:
-            if prefix == group[0]:
-                raise
-            parts = groupby(group, itemgetter(slice(len(prefix) + 1)))
-            groups += reversed([list(part) for _, part in parts])
+# --- output ---------------------------------------------------------------------------------
 
 
-def _check_rights(client: "Client", names: Iterable[bytes]) -> None:
-    """Raise PermissionDenied unless all names may be written. This changes nothing."""
-
-    def probe(prefix: bytes) -> None:
-        if not prefix:
-            raise PermissionDenied("an empty name cannot be asked for")
-        try:
-            # Who may write a name may write all that begin with it.
-            client.submit(Delete(key=prefix, revision=NEVER))
-        except PermissionDenied as error:
-            raise PermissionDenied(f"{error}. Nothing was changed") from error
-        except Refused:
-            return  # see `check_sizes`
-
-    _within_rights(names, probe)
+def _note_spared(changes: Changes) -> None:
+    for key in changes.spared:
+        print_note(f"{shown(key)} is not deleted, because a program has written it with its lease")
 
 
-class _WantedKeys:
-    """The keys of a file with digests of their values, compared with those of the cluster.
-
-    `present` are those that the cluster has with the same value, and `others` its other lasting
-    keys. `expiring` are those with a time to live in the file, each with its revision and its
-    milliseconds left. `prefix` is being read, and with `reads_lasting` only its lasting keys.
-    """
-
-    def __init__(self, source: KeyFile, items: Iterable[Item], prefixes: tuple[bytes, ...]) -> None:
-        """Read and check all keys of the file. Raises UsageError for the first mistake."""
-        self.digests: dict[bytes, bytes] = {}
-        self.present: set[bytes] = set()
-        self.others: set[bytes] = set()
-        self.expiring: dict[bytes, tuple[int, int]] = {}
-        self._revisions: dict[bytes, int] = {}  # of these keys in the cluster
-        self.prefix, self.reads_lasting = b"", False
-        self._largest: Put | None = None
-        self._items, self._is_backup = items, source.header is not None
-        self._values: list[bytes] = []
-        size_bytes = 0
-        for item in items:
-            if item.key in self.digests:
-                raise source.mistake(f"the key {shown(item.key)} is there twice")
-            if item.key.startswith(prefixes):
-                self.digests[item.key] = _digest(item.value)
-                if isinstance(item, ExpiringItem):
-                    self.expiring[item.key] = (item.revision, item.left_ms)
-                size_bytes += sys.getsizeof(item.value)
-                if size_bytes <= KEPT_BYTES:
-                    self._values.append(item.value)
-                else:
-                    self._values.clear()
-                if self._largest is None or len(item.value) >= len(self._largest.value):
-                    self._largest = Put(key=item.key, value=item.value)
-
-    def pairs(self) -> Iterator[tuple[bytes, bytes]]:
-        """Yield at least the wanted keys, with their values."""
-        if self._values:
-            return zip(self.digests, self._values, strict=True)
-        return ((item.key, item.value) for item in self._items)
-
-    def expiring_items(self) -> Iterator[ExpiringItem]:
-        """Yield at least the wanted keys that have a time to live."""
-        return (item for item in self._items if isinstance(item, ExpiringItem))
-
-    def rewritten_keys(self) -> Iterator[tuple[bytes, int]]:
-        """Yield the present keys that may have lost their time to live, and what is left of it."""
-        for key, (revision, left_ms) in self.expiring.items():
-            if key in self.present and self._revisions[key] != revision:
-                yield key, left_ms
-
-    def clear(self) -> None:
-        """Forget the keys of the cluster that begin with `prefix`."""
-        for keys in (self.present, self.others):
-            read = [key for key in keys if key.startswith(self.prefix) and self._is_compared(key)]
-            keys.difference_update(read)
-
-    def _is_compared(self, key: bytes) -> bool:
-        """Return whether the present read decides on this key."""
-        if self.reads_lasting:
-            return True
-        return key in (self.expiring if self._is_backup else self.digests)
-
-    def take(self, change: KeyChange) -> None:
-        """Compare a key of the cluster. See `Client.read_node`."""
-        if not self._is_compared(change.key):
-            return
-        if change.key in self.expiring:
-            self._revisions[change.key] = change.revision
-        digest = self.digests.get(change.key)
-        keys = self.others if digest is None else self.present
-        if change.value is not None and digest in (None, _digest(change.value)):
-            keys.add(change.key)
-        else:
-            keys.discard(change.key)
-
-    def check_sizes(self, client: "Client") -> None:
-        """Raise Refused if the cluster does not allow the longest key or the largest value.
-
-        It is asked with writes that change nothing.
-        """
-        if self._largest is None:
-            return
-        longest = max(self.digests, key=len)
-        for probe in (Delete(key=longest, revision=NEVER), replace(self._largest, revision=NEVER)):
-            try:
-                client.submit(probe)
-            except Refused as error:
-                raise Refused(
-                    f"the key {shown(probe.key)}: {error}. Nothing was changed"
-                ) from error
+def _note_plan(arguments: "Namespace", changes: Changes) -> None:
+    text = f"writes {counted_keys(changes.written_count)} of {len(changes.wanted.values)}"
+    print_note(text + (f", and deletes {len(changes.deleted)}" if arguments.delete else ""))
 
 
-def _digest(value: bytes) -> bytes:
-    return blake2b(value, digest_size=DIGEST_BYTES).digest()
+def _print_result(arguments: "Namespace", changes: Changes, fields: dict[str, object]) -> None:
+    """Print how many keys have changed. `fields` are added to the JSON."""
+    if arguments.json:
+        print_json(_summary(changes) | fields)
+    elif changes.count:
+        deleted = f", {len(changes.deleted)} deleted" if changes.deleted else ""
+        print_line(f"{counted_keys(changes.written_count)} written{deleted}")
+    else:
+        _print_nothing_to_do(changes)
 
 
-class _KeyWriter:
-    """Writes and deletes keys in transactions that are as large as the cluster allows."""
+def _print_dry_run(arguments: "Namespace", changes: Changes, fields: dict[str, object]) -> None:
+    """Print what would change. `fields` are added to the JSON."""
+    if arguments.json:
+        # One change at a time, because their values may not fit into memory together.
+        summary = json_line(_summary(changes) | fields | {"dry_run": True})
+        sys.stdout.write(summary.removesuffix("}") + ', "changes": [')
+        for number, difference in enumerate(changes.differences()):
+            sys.stdout.write((", " if number else "") + json_line(difference_document(difference)))
+        print_line("]}")
+    elif changes.count:
+        for difference in changes.differences():
+            print_difference(difference)
+        deleted = f", and delete {len(changes.deleted)}" if changes.deleted else ""
+        print_line(f"would write {counted_keys(changes.written_count)}{deleted}")
+    else:
+        _print_nothing_to_do(changes)
 
-    def __init__(self, client: "Client") -> None:
-        self.done_count = 0
-        self._client = client
-        self._batch: list[Put | Delete] = []
-        self._size_bytes = 0
-        self._limit_count = TRANSACTION_COUNT
-        self._lease = self._ttl_ms = 0
 
-    def use_lease(self, lease: int, ttl_ms: int) -> None:
-        """Give the next keys this time to live, or none with 0. Those of a lease stay together."""
-        if (lease, ttl_ms) != (self._lease, self._ttl_ms):
-            self.flush()
-            self._lease, self._ttl_ms = lease, ttl_ms
+def _print_nothing_to_do(changes: Changes) -> None:
+    reason = "all keys are there already" if changes.wanted.values else "there are no keys to write"
+    print_line(f"nothing to do: {reason}")
 
-    def add(self, operation: Put | Delete) -> None:
-        """Run this operation, soon or with `flush`. Raises the exceptions of `Client.submit`."""
-        value_bytes = len(operation.value) if isinstance(operation, Put) else 0
-        size_bytes = len(operation.key) + value_bytes
-        if len(self._batch) >= self._limit_count or self._size_bytes + size_bytes > BATCH_BYTES:
-            self.flush()
-        self._batch.append(operation)
-        self._size_bytes += size_bytes
 
-    def flush(self) -> None:
-        """Run the operations that are left."""
-        batch, self._batch, self._size_bytes = self._batch, [], 0
-        self._run(batch)
-
-    def _run(self, batch: list[Put | Delete]) -> None:
-        transaction = Transaction(operations=tuple(batch), ttl_ms=self._ttl_ms)
-        if len(batch) > 1:
-            try:
-                self._client.submit_command(transaction)
-            except Refused:
-                # This cluster allows only smaller ones, or none before `raftpi upgrade finish`. If
-                # there is another reason, the first single operation says it.
-                self._limit_count = half = len(batch) // 2
-                self._run(batch[:half])
-                self._run(batch[half:])
-                return
-        elif batch and self._ttl_ms:
-            self._client.submit_command(transaction)
-        elif batch:
-            self._client.submit(batch[0])
-        self.done_count += len(batch)
+def _summary(changes: Changes) -> dict[str, object]:
+    summary: dict[str, object] = {
+        "written": changes.written_count,
+        "deleted": len(changes.deleted),
+        "unchanged": len(changes.wanted.values) - changes.written_count,
+    }
+    if changes.spared:
+        summary["spared"] = [json_text("key", key) for key in changes.spared]
+    return summary

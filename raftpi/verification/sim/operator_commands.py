@@ -5,7 +5,6 @@ command does, while the simulated cluster goes on.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from io import BytesIO
 
 from raftpi.client.core import cluster_calls, key_value_calls, lease_calls, state_calls
@@ -80,15 +79,17 @@ class Operator:
         if not statuses:
             return None
         keys: dict[bytes, KeyChange] = {}
-        revision = yield from state_calls.read_for_backup(
+        revision = yield from state_calls.read_with_leases(
             caller,
             self._rng.pick(statuses).id,
             lambda change: keys.__setitem__(change.key, change),
+            b"",
             timeout_us,
+            with_time_left=True,
         )
         statuses += yield from cluster_calls.status(caller, timeout_us)
         items = [item for key in sorted(keys) if (item := kept_item(keys[key]))]
-        header = replace(header_of(statuses, revision, made=""), has_ttls=bool(leases_of(items)))
+        header = header_of(statuses, revision, made="")
         file = BytesIO()
         write_backup(file, header, items)
         self.note(f"has a backup of revision {revision}, feature level {header.level}")

@@ -132,7 +132,7 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     wait_until_whole(three)
     capsys.readouterr()
     assert main(["export", *where]) == 0
-    assert "are left out: 1." in capsys.readouterr().err
+    assert json.loads(capsys.readouterr().out.splitlines()[-1])["left_ms"] <= 3_600_000
     for node_id in (1, 2):
         three.kill(node_id)
     capsys.readouterr()
@@ -141,6 +141,9 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     printed = capsys.readouterr()
     assert printed.out == "v"
     assert "STALE: pi3 alone" in printed.err
+    assert main(["export", "tenant", "--stale", *where]) == 0
+    line = json.loads(capsys.readouterr().out)
+    assert (line["value"], line["left_ms"], line["stale"]) == ("4711", 3_600_000, True)
 
     # After a restart it has applied nothing, but its log has everything.
     three.kill(3)
@@ -148,8 +151,9 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     before = {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
     assert main(["export", "--directory", data]) == 0
     printed = capsys.readouterr()
-    assert len(printed.out.splitlines()) == 5
-    assert "are left out: 1." in printed.err
+    lines = [json.loads(line) for line in printed.out.splitlines()]
+    assert [line.get("left_ms") for line in lines] == [*[None] * 5, 3_600_000]
+    assert all(line["stale"] for line in lines)
     assert before == {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
 
 
@@ -170,7 +174,7 @@ def test_a_new_cluster_has_the_keys_with_the_time_that_was_left(three, tmp_path,
         else:
             words = ["restore", copy, "1"]
         assert main([*words, *where, "--start"]) == 0
-    assert "keys of leases that programs renew are left out: 1" in capsys.readouterr().err
+    assert "keys that were written with a lease are left out: 1" in capsys.readouterr().err
     with Client(three.endpoints(), timeout_s=30) as client:
         assert [(entry.key, entry.value) for entry in client.list()] == [(b"tenant", b"4711")]
         assert ttl_s - (time.monotonic() - began_s) < client.ttl("tenant").ttl_s < ttl_s - 1

@@ -7,8 +7,11 @@ import pytest
 
 from raftpi.errors import UsageError
 from raftpi.formats.json_input import (
+    ESCAPED_BYTES,
     MAX_DEPTH,
     MAX_DIGITS,
+    MAX_DOCUMENT_BYTES,
+    MAX_DOCUMENT_PART_COUNT,
     MAX_JSON_BYTES,
     MAX_PART_COUNT,
     read_object,
@@ -17,7 +20,9 @@ from raftpi.recovery.backup_file import KeyFile
 
 TABLE = {
     "any JSON": f"{MAX_DEPTH} levels; {MAX_DIGITS} digits",
-    "a line or document in a JSON file": f"{MAX_JSON_BYTES >> 20} MiB",
+    "a line or document in a JSON file": (
+        f"{MAX_DOCUMENT_BYTES >> 20} MiB; {ESCAPED_BYTES} times; {MAX_DOCUMENT_PART_COUNT:,} parts"
+    ),
     "JSON of a transaction or an HTTP request": f"{MAX_PART_COUNT:,} parts",
 }
 
@@ -45,8 +50,13 @@ def test_too_large_a_transaction_is_refused():
         read_object(bytes(MAX_JSON_BYTES + 1), "the text")
 
 
-@pytest.mark.slow
-def test_too_long_a_line_behind_gzip_is_refused_before_it_is_parsed():
-    packed = gzip.compress(b"no JSON") + gzip.compress(b" " * (1 << 20)) * (MAX_JSON_BYTES >> 20)
-    with pytest.raises(UsageError, match=r"line 1: a line or a JSON document has more than 100 M"):
-        list(KeyFile(BytesIO(packed), "FILE").items())
+@pytest.mark.parametrize(("value_mib", "line_mib"), [(1, 16), (4, 24)])
+def test_too_long_a_line_behind_gzip_is_refused_before_it_is_parsed(value_mib, line_mib):
+    def keys(mib):
+        line = gzip.compress(b'{"key": "a", "value": "1"}') + gzip.compress(b" " * (1 << 20)) * mib
+        source = KeyFile(BytesIO(line), "FILE", value_limit_bytes=lambda: value_mib << 20)
+        return [item.key for item in source.items()]
+
+    assert keys(line_mib - 1) == [b"a"]
+    with pytest.raises(UsageError, match=f"line 1: .* JSON document has more than {line_mib} MiB"):
+        keys(line_mib + 1)

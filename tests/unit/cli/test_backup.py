@@ -109,8 +109,9 @@ def test_a_backup_is_read_from_a_follower(client: Store, run: Run, tmp_path: Pat
     client.leased = {b"a"}
     path = tmp_path / "keys.jsonl"
     code, out, err = run("backup", str(path))
-    assert (code, err) == (0, "raftpi: keys of leases that programs renew are left out: 1\n")
-    assert json.loads(path.read_text().splitlines()[0])["version"] == 1
+    assert code == 0
+    assert err.startswith("raftpi: keys that were written with a lease are left out: 1. Such a key")
+    assert json.loads(path.read_text().splitlines()[0])["version"] == 2
     assert out == f"{path}: 3 keys of revision 47, {path.stat().st_size} B\n"
     assert client.read_nodes == [(2, False)]
     found = saved(path)
@@ -246,16 +247,14 @@ def test_export_says_how_many_keys_it_leaves_out(client, run, options):
     client.leased = {b"a", b"room/1", b"room/2"}
     code, out, err = run("export", "room/", *options)
     assert (code, out) == (0, "")
-    assert "keys with a TTL or a lease are left out: 2. `raftpi backup`" in err
+    assert "keys that were written with a lease are left out: 2." in err
     assert "left out" not in run("export", "z", *options)[2]
 
 
 def test_a_file_name_as_the_prefix_gets_a_note_on_a_terminal(client, run, monkeypatch):
     assert run("export", "keys.jsonl") == (0, "", "")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    note = (
-        "raftpi: no lasting key starts with keys.jsonl. To write a file: raftpi export > NEW_FILE\n"
-    )
+    note = "raftpi: no key starts with keys.jsonl. To write a file: raftpi export > NEW_FILE\n"
     assert run("export", "keys.jsonl") == (0, "", note)
     assert run("export", "room/")[2] == ""
 
@@ -304,11 +303,11 @@ def lines_of(keys: dict[str, str]) -> str:
     return "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in keys.items())
 
 
-@pytest.mark.parametrize("kept_bytes", [0, 50, 1000], ids=["none fits", "one fits", "all fit"])
+@pytest.mark.parametrize("kept_bytes", [0, 3, 1000], ids=["none fits", "one fits", "all fit"])
 def test_import_writes_only_what_differs(
     client: Store, run: Run, monkeypatch: pytest.MonkeyPatch, kept_bytes: int
 ) -> None:
-    monkeypatch.setattr("raftpi.cli.commands.import_keys.KEPT_BYTES", kept_bytes)
+    monkeypatch.setattr("raftpi.cli.key_import.spooled_values.KEPT_BYTES", kept_bytes)
     keys = {"room/1": "new", "room/2": "v7", "added": "1"}
     for expected in (
         (0, "2 keys written\n", "raftpi: writes 2 keys of 3\n"),
@@ -344,7 +343,7 @@ def test_a_mistake_is_found_before_anything_is_written(
 def test_transactions_become_smaller_until_the_cluster_allows_them(
     client: Store, run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(import_keys, "BATCH_BYTES", 200)
+    monkeypatch.setattr("raftpi.cli.key_import.writer.BATCH_BYTES", 200)
     keys = {f"k{number:03}": "v" for number in range(200)}
     (tmp_path / "keys.jsonl").write_text(lines_of(keys))
     for limit_count in (1000, 7, 0):
@@ -368,7 +367,8 @@ def test_restore_writes_the_keys_below_prefixes(client: Store, run: Run, tmp_pat
     assert (code, out, err) == (0, "2 keys written\n", "raftpi: writes 2 keys of 2\n")
     words = ("restore", path, "--prefix", "room/", "--delete")
     assert run(*words)[1] == "0 keys written, 1 deleted\n"
-    assert json.loads(run(*words, "--json")[1]) == {"written": 0, "deleted": 0, "unchanged": 2}
+    counts = {"written": 0, "deleted": 0, "unchanged": 2}
+    assert json.loads(run(*words, "--json")[1]) == {**counts, "spared": [{"key": "room/here"}]}
     assert values(client) == {**before, b"a": b"later", b"room/here": b"pi1"}
 
 
@@ -466,6 +466,8 @@ def test_endless_input_is_refused(
     words: str, client: Store, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("raftpi.formats.json_input.MAX_JSON_BYTES", 1 << 20)
+    monkeypatch.setattr("raftpi.formats.json_input.MAX_DOCUMENT_BYTES", 1 << 20)
+    client.surveyed = [replace(status, value_limit_bytes=1000) for status in client.surveyed]
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(EndlessZeros())))
     code, _, err = run(*words.split())
     assert (code, err.count("\n")) == (1 if words == "put a -" else 2, 1)
@@ -510,13 +512,6 @@ def test_a_backup_without_keys_keeps_the_one_with_keys(client, run, tmp_path):
     assert {one: saved(one).count for one in tmp_path.iterdir()} == {path: 0, earlier: 4}
 
 
-def test_with_a_node_of_0_9_0_the_backup_has_version_1(client, run, tmp_path):
-    client.leased, client.left_ms = {b"a"}, {b"a": 60_000}
-    client.surveyed[0] = replace(client.surveyed[0], version="0.9.0")
-    assert run("backup", str(tmp_path / "keys"))[0] == 0
-    assert (saved(tmp_path / "keys").header.has_ttls, saved(tmp_path / "keys").count) == (False, 3)
-
-
 @pytest.mark.parametrize(
     ("is_synchronised", "ttls_ms", "note"),
     [
@@ -538,6 +533,7 @@ def test_keys_are_written_back_with_the_time_that_is_left(
     assert (code, note in err) == (0, True)
     written = {put.key: one.ttl_ms for one in client.transactions for put in one.operations}
     assert written == {b"a": 0, b"z": 0, **ttls_ms}
+    client.left_ms = ttls_ms
     assert run("import", path)[:2] == (0, "nothing to do: all keys are there already\n")
     assert run("restore", path, "--prefix", "room/1")[0] == 0
 
@@ -568,14 +564,14 @@ def test_boards_that_back_up_to_one_file_at_the_same_time_leave_one_file(
 ):
     path = tmp_path / "keys.jsonl.gz"
     run("backup", str(path))
-    read = client._read_for_backup
+    read = client._read_with_leases
 
-    def read_before_a_faster_board(node, take):
-        revision = read(node, take)
+    def read_before_a_faster_board(*arguments, **options):
+        revision = read(*arguments, **options)
         save_copy(tmp_path, YEAR_S, cluster_id=cluster_id, revision=revision + 1).rename(path)
         return revision
 
-    monkeypatch.setattr(client, "_read_for_backup", read_before_a_faster_board)
+    monkeypatch.setattr(client, "_read_with_leases", read_before_a_faster_board)
     assert run("backup", str(path))[0] == 0
     assert (len(list(tmp_path.iterdir())), saved(path).count) == (file_count, 4)
 

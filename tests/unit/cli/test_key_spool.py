@@ -54,8 +54,8 @@ def test_the_last_report_says_whether_a_key_has_a_ttl_or_is_left_out():
     with KeySpool(None) as spool:
         spool.take(LeasedKey(key=b"a", value=b"1", revision=1, lease=1, ttl_ms=9))
         spool.take(LeasedKey(key=b"b", value=b"2", revision=2, lease=2, ttl_ms=0))
-        assert (spool.has_ttls(), spool.left_out) == (True, {b"b"})
+        assert ([item.left_ms for item in spool], spool.left_out) == ([9], {b"b"})
         spool.take(LeasedKey(key=b"a", value=b"3", revision=3, lease=2, ttl_ms=0))
         spool.take(KeyChange(key=b"b", value=b"4", revision=4))
-        assert (spool.has_ttls(), spool.left_out) == (False, {b"a"})
+        assert spool.left_out == {b"a"}
         assert [(item.key, item.value) for item in spool] == [(b"b", b"4")]

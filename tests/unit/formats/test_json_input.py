@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 
-from raftpi.command import Item
 from raftpi.config.schema import keys_of
 from raftpi.errors import UsageError
 from raftpi.formats import json_input
 from raftpi.formats.json_input import MAX_PART_COUNT, read_documents, read_object, split_lines
+from raftpi.kv.first_state import ExpiringItem
 from raftpi.recovery.backup_file import entry_line
 
 TEXT = '{"a": [1, -2.5e3, true, null, {}\n],\n "b\\"": "x\\\\\\u00e4[", "c":\n\n{"d": [[], "}"]}}'
@@ -86,7 +86,8 @@ def test_a_value_that_is_json_itself_is_one_part() -> None:
 def test_an_endless_line_or_document_is_refused(
     start: str, piece: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(json_input, "MAX_JSON_BYTES", 10_000)
+    monkeypatch.setattr(json_input, "MAX_DOCUMENT_BYTES", 10_000)
+    monkeypatch.setattr(json_input, "BESIDE_VALUE_BYTES", 0)
     pieces = repeat(piece, 10_000 // len(piece.encode()) + 2)
     with pytest.raises(UsageError, match="line 2: a line or a JSON document has more than"):
         list(read_documents(split_lines(chain(["{}\n", start], pieces)), "IN"))
@@ -97,7 +98,8 @@ def test_an_endless_line_or_document_is_refused(
 def test_a_file_of_keys_has_no_size_limit(
     indent: int | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(json_input, "MAX_JSON_BYTES", 100)
+    monkeypatch.setattr(json_input, "MAX_DOCUMENT_BYTES", 100)
+    monkeypatch.setattr(json_input, "BESIDE_VALUE_BYTES", 0)
     key = {"key": "a}", "value": "b"}
     lines = split_lines(repeat(json.dumps(key, indent=indent) + "\r\n", 100))
     assert [document for _, document in read_documents(lines, "IN")] == [key] * 100
@@ -105,11 +107,26 @@ def test_a_file_of_keys_has_no_size_limit(
 
 def test_the_limits_allow_the_longest_line_of_any_cluster() -> None:
     def line_bytes(data: bytes) -> int:
-        return len(entry_line(Item(key=data, value=data, revision=2**64), is_stale=True))
+        item = ExpiringItem(key=data, value=data, revision=2**64, lease=2**64, left_ms=2**64)
+        return len(entry_line(item, is_stale=True))
 
     keys = keys_of("cluster")
     assert keys["value_bytes"].maximum == json_input.MAX_VALUE_BYTES
     letters = [*(bytes([byte]) for byte in range(256)), *(letter.encode() for letter in "ä€😀")]
     growth = max((line_bytes(one * 6) - line_bytes(one * 3)) / (6 * len(one)) for one in letters)
-    largest_bytes = keys["key_bytes"].maximum + keys["value_bytes"].maximum
-    assert growth * largest_bytes + line_bytes(b"\xff") < json_input.MAX_JSON_BYTES
+    for value_bytes in (1, 1 << 20, 4 << 20, json_input.MAX_VALUE_BYTES):
+        longest_bytes = growth * (keys["key_bytes"].maximum + value_bytes) + line_bytes(b"\xff")
+        assert longest_bytes < json_input.line_limit_bytes(value_bytes) < json_input.MAX_JSON_BYTES
+
+
+@pytest.mark.parametrize("between", ["", "\n"])
+def test_a_document_with_too_many_parts_is_not_parsed(between, monkeypatch):
+    monkeypatch.setattr(json_input, "MAX_DOCUMENT_PART_COUNT", 100)
+
+    def read(count):
+        text = f"[{between}" + f"[],{between}" * count + '"' + "," * 500 + '"]'
+        return next(read_documents(split_lines([text]), "IN"))[1]
+
+    assert len(read(49)) == 50
+    with pytest.raises(UsageError, match=r"^IN, line 1: .* has more than 100 parts\. Write each"):
+        read(50)

@@ -1,7 +1,7 @@
 """In a split, all commands prefer the cluster that clients prefer."""
 
-from raftpi.cli.commands.backup import statuses_with_data
 from raftpi.cli.main import main
+from raftpi.cli.node_read import statuses_with_data
 from raftpi.command import RECOVERED_INDEX_STEP as STEP
 from raftpi.health.leader import newest_leader
 from raftpi.health.several_clusters import main_cluster_id

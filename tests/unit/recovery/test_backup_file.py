@@ -53,7 +53,7 @@ def test_a_backup_is_read_as_it_was_written() -> None:
         assert gzip.decompress(packed.getvalue()) == data
         for file_data in (data, packed.getvalue()):
             found = opened(file_data)
-            assert (found.header, found.count) == (HEADER, len(items))
+            assert (found.header, found.count, found.may_have_ttls) == (HEADER, len(items), False)
             assert list(found.items()) == list(found.items()) == items
 
 
@@ -61,13 +61,14 @@ def test_the_format_is_the_one_in_the_documentation() -> None:
     header, *keys, end = backup_of(ITEMS).splitlines(keepends=True)
     assert json.loads(header) == {
         "format": "raftpi backup",
-        "version": 1,
+        "version": 2,
         "cluster_id": "00000000000000f0",
         "revision": 57,
         "term": 3,
         "level": 2,
         "longest_ttl_ms": 15_000,
         "made": "2026-12-22T10:24:00Z",
+        "is_clock_synchronised": False,
     }
     assert keys == [entry_line(item) for item in ITEMS]
     assert json.loads(keys[2]) == {
@@ -98,7 +99,7 @@ def test_every_damaged_byte_and_every_shortened_file_is_refused() -> None:
 @pytest.mark.parametrize(
     ("change", "kind", "cause"),
     [
-        (lambda data: data.replace(b'"version": 1', b'"version": 3'), NewerVersion, "newer"),
+        (lambda data: data.replace(b'"version": 2', b'"version": 3'), NewerVersion, "newer"),
         (lambda data: data[: data.rindex(b"{")], Refused, "last line is missing, after 3 keys"),
         (lambda data: data[:-9], Refused, "damaged: line 5: no JSON: Unterminated string"),
         (
@@ -224,7 +225,9 @@ def through_terminal(data: bytes) -> bytes:
 
 def older_backup() -> bytes:
     """Return a backup as older releases wrote it: in UTF-8."""
-    documents = map(json.loads, backup_of(ITEMS).splitlines()[:-1])
+    documents = list(map(json.loads, backup_of(ITEMS).splitlines()[:-1]))
+    documents[0]["version"] = 1
+    del documents[0]["is_clock_synchronised"]
     data = "".join(json.dumps(one, ensure_ascii=False) + "\n" for one in documents).encode()
     return data + b'{"keys": 3, "sha256": "%s"}\n' % sha256(data).hexdigest().encode()
 
@@ -249,15 +252,15 @@ def test_backups_and_exports_survive_the_way(change: Callable[[bytes], bytes]) -
 
 
 @pytest.mark.parametrize("change", [*HARMLESS.values(), through_powershell])
-def test_a_backup_with_a_ttl_has_version_2_and_survives_the_way(change):
-    header = replace(HEADER, has_ttls=True, is_clock_synchronised=True, replaced_clusters=(3,))
+def test_a_backup_with_a_ttl_survives_the_way(change):
+    header = replace(HEADER, is_clock_synchronised=True, replaced_clusters=(3,))
     items = [ExpiringItem(key=b"0", value=b"\xff", revision=9, lease=8, left_ms=1500), *ITEMS]
     data = backup_of(items, header)
     first, second = map(json.loads, data.splitlines()[:2])
     assert (first["version"], first["is_clock_synchronised"]) == (2, True)
     assert (second["lease"], second["left_ms"]) == (8, 1500)
     found = opened(change(data))
-    assert (found.header, list(found.items())) == (header, items)
+    assert (found.header, list(found.items()), found.may_have_ttls) == (header, items, True)
     assert list(salvaged(data[:-20]).items()) == items
 
 
@@ -288,10 +291,7 @@ ETCD = ETCD_HEADER + (
 )
 CONSUL = [{"key": "bin", "flags": 7, "value": "/wA="}, {"key": "empty", "flags": 0, "value": ""}]
 PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", "value": ""}]
-LISTING = (
-    "FILE is a listing, which has no times to live: keys that it changes or adds are lasting. A "
-    "backup has these times"
-)
+MARKED = {"key": "door/guest", "value": "1234", "revision": 7, "leased": True}
 
 
 @pytest.mark.parametrize(
@@ -302,10 +302,14 @@ LISTING = (
         (
             json.dumps({"items": PAGE[:1], "more": True}).encode()
             + json.dumps({"items": PAGE[1:], "more": False}).encode(),
-            [LISTING],
+            [],
+        ),
+        (
+            json.dumps({"entries": [*PAGE, MARKED]}).encode(),
+            ["keys with a TTL or a lease are left out: 1"],
         ),
     ],
-    ids=["etcd", "Consul", "all pages"],
+    ids=["etcd", "Consul", "all pages", "marked"],
 )
 def test_the_output_of_others_is_read(data: bytes, notes: list[str]) -> None:
     found = KeyFile(io.BytesIO(data), "FILE", options=ImportOptions(skips_leased=True))
@@ -318,6 +322,8 @@ def test_the_output_of_others_is_read(data: bytes, notes: list[str]) -> None:
     ("data", "cause"),
     [
         (ETCD, r"To leave them out \(1\), add --skip-leased"),
+        (json.dumps({"entries": [*PAGE, MARKED]}).encode(), r"export`. To leave them out \(1\)"),
+        (json.dumps(MARKED).encode(), "has keys with a TTL or a lease, but not the time"),
         (json.dumps({"items": PAGE, "more": True}).encode(), "is only a part"),
         (b'[{"key": "a", "value": "ODA4MA=="}]', "Add --values text, or --values base64"),
         (b'[{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "on"}]', "--values"),
@@ -513,7 +519,8 @@ def test_several_backups_in_one_file_are_refused() -> None:
 
 
 def test_a_line_without_end_is_not_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftpi.formats.json_input.MAX_JSON_BYTES", 10_000)
+    monkeypatch.setattr("raftpi.formats.json_input.MAX_DOCUMENT_BYTES", 10_000)
+    monkeypatch.setattr("raftpi.formats.json_input.BESIDE_VALUE_BYTES", 0)
     file = io.BytesIO(entry_line(MANY[0]) + bytes(1_000_000))
     found = KeyFile(file, "FILE", skips_damage=True)
     assert (found.count, file.tell() < 20_000) == (1, True)

@@ -1,0 +1,56 @@
+"""The running cluster into which `import` and `restore --prefix` write."""
+
+from contextlib import ExitStack
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from raftpi.cli.connection import connect
+from raftpi.cli.node_read import statuses_with_data
+from raftpi.formats.json_input import MAX_VALUE_BYTES
+from raftpi.status import NodeStatus
+
+if TYPE_CHECKING:
+    from argparse import Namespace
+
+    from raftpi.client import Client
+
+
+class TargetCluster(ExitStack):
+    """Connects when it is first needed, so that most mistakes in a file are found without it.
+
+    All properties raise what `connect` and `statuses_with_data` raise.
+    """
+
+    def __init__(self, arguments: "Namespace") -> None:
+        super().__init__()
+        self.arguments = arguments
+
+    @cached_property
+    def client(self) -> "Client":
+        """The client, which is closed at the end of the `with` block."""
+        return self.enter_context(connect(self.arguments))
+
+    @cached_property
+    def statuses(self) -> list[NodeStatus]:
+        """The nodes that have the data."""
+        return statuses_with_data(self.client)
+
+    @property
+    def level(self) -> int:
+        """The feature level."""
+        return max(status.level for status in self.statuses)
+
+    def value_limit_bytes(self) -> int:
+        """Return the size of the largest value or transaction.
+
+        Nodes of 0.10.0 do not tell it. With only such nodes, this is what any cluster may allow.
+        """
+        return max(status.value_limit_bytes for status in self.statuses) or MAX_VALUE_BYTES
+
+    def has_room_for(self, size_bytes: int) -> bool:
+        """Return whether one of the nodes could hold this much data if it had nothing else."""
+        return any(
+            not status.data_limit_bytes
+            or size_bytes <= max(status.data_limit_bytes, status.data_bytes)
+            for status in self.statuses
+        )

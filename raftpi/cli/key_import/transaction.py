@@ -1,0 +1,110 @@
+"""Makes all changes of `raftpi import DIR` in one transaction, and says how to undo it."""
+
+import os
+import shlex
+
+from raftpi.cli.key_import.target import TargetCluster
+from raftpi.cli.key_import.wanted_keys import Changes
+from raftpi.cli.output import shown
+from raftpi.command import Delete, Put
+from raftpi.coordination import (
+    TRANSACTION_COUNT,
+    Changed,
+    ConditionFailed,
+    RevisionIs,
+    Transaction,
+)
+from raftpi.errors import Refused, Timeout
+from raftpi.formats.units import shown_bytes
+from raftpi.kv.reserve import RESERVED_PREFIX
+
+# The feature level from which `raftpi revert` works.
+HISTORY_LEVEL = 3
+# Each key needs a condition and an operation.
+MAX_KEY_COUNT = TRANSACTION_COUNT // 2
+
+
+def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
+    """Return the transaction that makes the changes, unless somebody has changed their keys.
+
+    Raises Refused if it would have too many keys, or more than `limit_bytes`.
+    """
+    if changes.count > MAX_KEY_COUNT:
+        raise _too_large(f"{changes.count} keys differ", f"{MAX_KEY_COUNT} keys")
+    values = changes.wanted.values
+    size_bytes = _size_bytes(changes, sum(len(values[key]) for key in changes.lasting))
+    if size_bytes > limit_bytes:
+        raise _too_large(f"the differences have {size_bytes} bytes", shown_bytes(limit_bytes))
+    puts = (Put(key, values[key]) for key in changes.lasting)
+    keys = (*changes.lasting, *changes.deleted)
+    return Transaction(
+        conditions=tuple(RevisionIs(key, changes.found.revision(key)) for key in keys),
+        operations=(*puts, *(Delete(key) for key in changes.deleted)),
+    )
+
+
+def _size_bytes(changes: Changes, values_bytes: int) -> int:
+    """Return the size of a transaction with these values, and a condition for each changed key."""
+    return 2 * sum(map(len, (*changes.lasting, *changes.deleted))) + values_bytes
+
+
+def _too_large(size: str, limit: str) -> Refused:
+    return Refused(
+        f"{size}, but one transaction holds at most {limit}. Nothing was changed. Import one "
+        "subdirectory at a time, each with its own --prefix"
+    )
+
+
+def commit(target: TargetCluster, transaction: Transaction) -> int:
+    """Run the transaction, and return its revision. Raises Refused, Timeout and Unavailable."""
+    try:
+        result = target.client.submit_command(transaction)
+    except Refused as error:
+        raise type(error)(f"{error}. Nothing was changed") from error
+    except Timeout as error:
+        raise Timeout(f"{error}. All of it or nothing was written; run this again") from error
+    if isinstance(result, ConditionFailed):
+        condition = transaction.conditions[result.position]
+        assert isinstance(condition, RevisionIs)
+        raise Refused(
+            f"somebody has changed {shown(condition.key)} during this import. Nothing was "
+            "changed. Look at it with --dry-run, and run this again"
+        )
+    assert isinstance(result, Changed)
+    return result.revision
+
+
+def revert_command(
+    target: TargetCluster, changes: Changes, prefix: bytes, revision: int
+) -> str | None:
+    """Return the command that undoes the changes of this revision, or None if it would refuse."""
+    keys = (*changes.lasting, *changes.deleted)
+    old_bytes = sum(len(changes.found.old_value(key) or b"") for key in keys)
+    if (
+        target.level < HISTORY_LEVEL
+        or prefix.startswith(RESERVED_PREFIX)
+        or any(key in changes.found.leases for key in keys)
+        or _size_bytes(changes, old_bytes) > target.value_limit_bytes()
+    ):
+        return None
+    arguments = target.arguments
+    options = ["--prefix", "--to", str(revision - 1)]
+    # Without them, the command might go to another cluster.
+    for name, value in (
+        ("--endpoints", arguments.endpoints),
+        ("--config", arguments.config),
+        ("--dir", arguments.dir),
+        ("--key", arguments.key_file),
+    ):
+        if value:
+            options += [name, value]
+    name = os.fsdecode(prefix)
+    words = [*options, "--", name] if name.startswith("-") else [name, *options]
+    return " ".join(["raftpi revert", *map(_quoted, words)])
+
+
+def _quoted(word: str) -> str:
+    """Return a word for the shell, without characters that a terminal would not show."""
+    if word.isprintable():
+        return shlex.quote(word)
+    return "$'" + "".join(f"\\x{byte:02x}" for byte in os.fsencode(word)) + "'"

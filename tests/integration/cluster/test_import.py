@@ -1,0 +1,293 @@
+"""`import`, `export` and `restore --prefix` with a real node: directories, previews and TTLs."""
+
+import json
+import os
+import shlex
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from raftpi.cli.commands import import_keys
+from raftpi.cli.key_import.transaction import commit
+from raftpi.cli.main import main
+from raftpi.client import Client, Put
+from raftpi.local_cluster.cluster import LocalCluster
+from tests.integration.cluster.waiting import wait_until_whole
+from tests.support.waiting import wait_until
+
+DAY_S = 86_400
+NOTHING = "nothing to do: all keys are there already\n"
+FILES = {
+    b"with space.conf": b"a = 1\r\nb = 2\r\n",
+    "küche/é.txt".encode(): "süß".encode(),
+    b"two\nlines": b"\n",
+    b"latin-\xe4": b"x",
+    b"empty": b"",
+    b"deep/er/photo.jpg": bytes(range(256)),
+}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    made = LocalCluster.create(tmp_path_factory.mktemp("import") / "my cluster", nodes=1)
+    try:
+        made.start()
+        wait_until_whole(made)
+        yield made
+    finally:
+        made.kill(1)
+
+
+@pytest.fixture
+def client(cluster):
+    with Client(cluster.endpoints(), timeout_s=30) as opened:
+        opened.delete_prefix("", allow_empty=True)
+        yield opened
+
+
+@pytest.fixture
+def run(cluster, client, capsys, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def call(line):
+        capsys.readouterr()
+        code = main([*shlex.split(line), "--dir", str(cluster.directory), "--timeout", "30"])
+        return code, *capsys.readouterr()
+
+    return call
+
+
+def write(files, directory="site"):
+    for name, data in files.items():
+        path = Path(directory, os.fsdecode(name))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+
+
+def values(client, prefix=b""):
+    return {entry.key.removeprefix(prefix): entry.value for entry in client.list(prefix)}
+
+
+def sharing(client):
+    """Return the groups of keys that have the same lease."""
+    groups = {}
+    for entry in client.list():
+        groups.setdefault(client.ttl(entry.key).lease, []).append(entry.key_text)
+    return sorted(keys for lease, keys in groups.items() if lease)
+
+
+def test_files_become_keys_in_one_transaction(run, client):
+    write({**FILES, b".git/config": b"x", b"deep/.swp": b"x"})
+    Path("site/.link").symlink_to("/nowhere")
+    code, out, _ = run("import site --prefix site/ --json")
+    assert (code, values(client, b"site/")) == (0, FILES)
+    assert {entry.revision for entry in client.list()} == {json.loads(out)["revision"]}
+    last_index = client.status()[0].last_index
+    assert run("import site/ --prefix site/ --delete") == (0, NOTHING, "")
+    assert client.status()[0].last_index == last_index
+
+
+def test_only_differences_are_written_and_only_delete_deletes(run, client):
+    write({"same": b"1", "changed": b"2", "expiring": b"3"})
+    same = client.put("site/same", "1")
+    for key in ("site/changed", "site/gone", "sites/other"):
+        client.put(key, "0")
+    client.put("site/expiring", "3", ttl_s=DAY_S)
+    client.put("site/code", "1234", ttl_s=DAY_S)
+    with client.lease(DAY_S) as lease:
+        client.put("site/here", "pi1", lease=lease)
+        assert run("import site --prefix site/")[:2] == (0, "2 keys written\n")
+        assert (client.get("site/same").revision, client.ttl("site/expiring").ttl_s) == (same, None)
+        code, out, err = run("import site --prefix site/ --delete")
+        assert (code, out) == (0, "0 keys written, 2 deleted\n")
+        assert "site/here is not deleted, because a program has written it with its lease" in err
+        assert values(client) == {
+            **{b"site/same": b"1", b"site/changed": b"2", b"site/expiring": b"3"},
+            **{b"site/here": b"pi1", b"sites/other": b"0"},
+        }
+
+
+@pytest.mark.parametrize("key", ["site/added", "site/changed", "site/deleted"])
+def test_a_write_in_between_stops_the_whole_import(run, client, monkeypatch, key):
+    write({"added": b"new", "changed": b"new"})
+    client.transaction([Put("site/changed", "old"), Put("site/deleted", "old")])
+    expected = values(client) | {key.encode(): b"theirs"}
+
+    def commit_too_late(target, transaction):
+        client.put(key, "theirs")
+        return commit(target, transaction)
+
+    monkeypatch.setattr(import_keys, "commit", commit_too_late)
+    code, _, err = run("import site --prefix site/ --delete")
+    assert (code, f"somebody has changed {key} " in err, values(client)) == (1, True, expected)
+
+
+@pytest.mark.parametrize(
+    ("shell", "words", "code", "cause"),
+    [
+        ("", "site", 2, "needs a prefix that ends with /"),
+        ("", "site --prefix site", 2, "needs a prefix that ends with /"),
+        ("", "site --prefix site/ --object", 2, "--object is for a file"),
+        ("", "'' --prefix site/", 2, "FILE must not be empty"),
+        ("", "site/a --prefix site/", 2, "--prefix and --delete need a directory"),
+        ("", "none --prefix site/", 2, "the directory none does not exist"),
+        ("mkdir site/b; mv site/a site/.a", "site --prefix site/", 2, "site has no files"),
+        ("ln -s a site/b", "site --prefix site/", 2, "site/b is a symbolic link"),
+        ("ln -s .. site/up", "site --prefix site/", 2, "site/up is a symbolic link"),
+        ("mkfifo site/\x1b[2J", "site --prefix site/", 2, "site/\\x1b[2J is a special file"),
+        ("truncate -s 9G site/b", "site --prefix site/", 1, "site/b has 9663676416 bytes, but"),
+        ("truncate -s 600K site/b site/c", "site --prefix site/", 1, "most 1 MiB. Nothing was"),
+        ("cd site; touch $(seq 499)", "site --prefix site/", 1, "501 keys differ"),
+        ("", f"site --prefix {'p' * 1023}/", 1, "p/a: the key has 1025 bytes"),
+    ],
+    ids=range(14),
+)
+def test_a_wrong_directory_changes_nothing(run, client, shell, words, code, cause):
+    write({"a": b"1"})
+    subprocess.run(["sh", "-c", shell], check=True)
+    client.put("site/old", "0")
+    for more in ("--delete", "--delete --dry-run"):
+        result = run(f"import {words} {more}")
+        assert (result[0], cause in result[2]) == (code, True), result
+    assert values(client) == {b"site/old": b"0"}
+
+
+def test_the_limit_counts_only_the_differences(run, client):
+    write({f"{number}": b"1" for number in range(500)})
+    assert run("import site --prefix site/")[1].startswith("500 keys written\n")
+    write({"500": b"1"})
+    assert run("import site --prefix site/")[1].startswith("1 key written\n")
+
+
+@pytest.mark.parametrize(
+    ("prefix", "level", "words"),
+    [
+        ("site/", 3, "site/ --prefix --to {} --dir {}"),
+        ("Anna's $HOME/", 3, """'Anna'"'"'s $HOME/' --prefix --to {} --dir {}"""),
+        ("-\n/", 3, r"--prefix --to {} --dir {} -- $'\x2d\x0a\x2f'"),
+        ("site/", 2, None),
+        ("one-board/heater/", 3, None),
+    ],
+)
+def test_the_way_back_is_printed_where_it_works(
+    run, client, cluster, monkeypatch, prefix, level, words
+):
+    statuses = [replace(status, level=level) for status in client.status()]
+    monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
+    write({"a": b"1"})
+    lines = run(f"import site --prefix={shlex.quote(prefix)}")[1].splitlines()
+    before = client.get(prefix + "a").revision - 1
+    expected = words and "raftpi revert " + words.format(before, f"'{cluster.directory}'")
+    assert [line.partition(": ")[2] for line in lines[1:]] == ([expected] if words else [])
+
+
+def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
+    old = {"conf": "a = 1\nb = 2\n", "crlf": "x\n", "end": "x", "gone": "\x1b[2J", "photo": "\0"}
+    client.transaction([Put(f"site/{key}", value) for key, value in old.items()])
+    client.put("site/code", "1", ttl_s=DAY_S)
+    write({"conf": b"a = 1\nb = 3\n", "crlf": b"x\r\n", "end": b"x\n", "photo": b"\xff\xd8"})
+    write({"code": b"1", "new\n": b""})
+    last_index = client.status()[0].last_index
+    assert run("import site --prefix site/ --delete --dry-run")[1].splitlines() == [
+        "change site/code (no longer expires)",
+        *("change site/conf", "  @@ -1,2 +1,2 @@", "   a = 1", "  -b = 2", "  +b = 3"),
+        *("change site/crlf", "  @@ -1 +1 @@", "  -x", r"  +x\r"),
+        *("change site/end", "  @@ -1 +1 @@", "  -x", r"  \ No newline at the end", "  +x"),
+        *("delete site/gone", "  @@ -1 +0,0 @@", r"  -\x1b[2J"),
+        r"add site/new\n",
+        *("change site/photo", "  binary: 1 -> 2 bytes"),
+        "would write 6 keys, and delete 1",
+    ]
+    document = json.loads(run("import site --prefix site/ --delete --dry-run --json")[1])
+    assert document.pop("changes")[-3:] == [
+        {"action": "delete", "key": "site/gone", "old_value": "\x1b[2J"},
+        {"action": "add", "key": "site/new\n", "value": ""},
+        {"action": "change", "key": "site/photo", "old_value": "\0"}
+        | {"value": None, "value_base64": "/9g="},
+    ]
+    assert document == {"written": 6, "deleted": 1, "unchanged": 0, "dry_run": True}
+    assert client.status()[0].last_index == last_index
+
+
+def test_a_dry_run_of_a_backup_says_what_has_changed_since(run, client):
+    client.put("room/hall", "20")
+    client.put("room/same", "1", ttl_s=DAY_S)
+    client.put("room/code", "1234", ttl_s=30 * DAY_S)
+    run("backup keys.gz")
+    assert run("restore keys.gz --prefix room/ --delete --dry-run")[:2] == (0, NOTHING)
+    client.put("room/hall", "30")
+    client.delete("room/code")
+    client.put("room/wrong", "", ttl_s=DAY_S)
+    last_index = client.status()[0].last_index
+    lines = [
+        *("add room/code (gets a TTL of 30 days)", "  @@ -0,0 +1 @@", "  +1234"),
+        *("change room/hall", "  @@ -1 +1 @@", "  -30", "  +20"),
+    ]
+    assert run("import keys.gz --dry-run")[1].splitlines() == [*lines, "would write 2 keys"]
+    assert run("restore keys.gz --prefix room/ --delete --dry-run")[1].splitlines() == [
+        *lines,
+        "delete room/wrong (has a TTL)",
+        "would write 2 keys, and delete 1",
+    ]
+    assert run("restore keys.gz 1 --dry-run")[::2] == (2, "raftpi: --dry-run needs --prefix\n")
+    assert client.status()[0].last_index == last_index
+    run("restore keys.gz --prefix room/ --delete")
+    assert values(client, b"room/") == {b"hall": b"20", b"same": b"1", b"code": b"1234"}
+
+
+@pytest.mark.parametrize("save", ["export", "export --stale", "backup -"])
+def test_keys_that_shared_a_ttl_share_it_again(run, client, save):
+    for hour in range(20):
+        client.transaction([Put(f"{room}/{hour}", "21") for room in "ab"], ttl_s=(hour + 1) * DAY_S)
+    # More than the command writes in one transaction.
+    client.transaction([Put(f"c/{number}", "x" * 100_000) for number in range(3)], ttl_s=DAY_S)
+    client.put("lasting", "1")
+    before = values(client), sharing(client)
+    Path("keys").write_text(run(save)[1])
+    client.delete_prefix("", allow_empty=True)
+    assert run("import keys")[:2] == (0, "44 keys written\n")
+    assert (values(client), sharing(client)) == before
+    assert [round(client.ttl(key).left_s / DAY_S) for key in ("a/0", "b/19")] == [1, 20]
+    assert run("import keys")[:2] == (0, NOTHING)
+    client.delete("a/1")
+    client.put("a/2", "21", ttl_s=99 * DAY_S)
+    assert run("import keys")[:2] == (0, "4 keys written\n")
+    assert (values(client), sharing(client)) == before
+
+
+def test_an_export_replaces_a_ttl_that_would_end_too_early(run, client):
+    client.put("code", "1234", ttl_s=DAY_S)
+    line = {"key": "code", "value": "1234", "lease": 5, "left_ms": 1000 * DAY_S - 1}
+    Path("keys").write_text(json.dumps(line))
+    wait_until(lambda: client.ttl("code").left_s < DAY_S - 0.5, "a part of the TTL is over")
+    assert run("import keys")[:2] == (0, "1 key written\n")
+
+
+def test_a_list_does_not_make_keys_lasting(run, client):
+    client.put("door/owner", "4711")
+    client.put("door/guest", "1234", ttl_s=DAY_S)
+    Path("list").write_text(run("list door/ --json")[1])
+    client.delete_prefix("door/")
+    code, _, err = run("import list")
+    assert (code, "add --skip-leased" in err, values(client)) == (2, True, {})
+    assert run("import list --skip-leased")[0] == 0
+    assert values(client) == {b"door/owner": b"4711"}
+
+
+def test_a_line_may_be_as_long_as_the_cluster_needs(run, client):
+    Path("keys").write_text(json.dumps({"key": "a", "value": "\0" * (1 << 20)}))
+    assert run("import keys")[:2] == (0, "1 key written\n")
+    Path("keys").write_text(json.dumps({"key": "a", "value": "a" * (17 << 20)}))
+    code, _, err = run("import keys")
+    assert (code, "line 1: a line or a JSON document has more than 16 MiB" in err) == (2, True)
+
+
+def test_keys_that_can_never_fit_are_refused_before_all_are_read(run, client, monkeypatch):
+    statuses = [replace(one, data_bytes=0, data_limit_bytes=2500) for one in client.status()]
+    monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
+    monkeypatch.setattr("raftpi.cli.key_import.wanted_keys.LARGE_BYTES", 0)
+    write(dict.fromkeys("abcd", bytes(1000)))
+    code, _, err = run("import site --prefix site/")
+    assert (code, "the first 3 keys alone take more memory" in err) == (1, True)
