@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import ask_all, connect, find
 from raftpi.cli.output import columns, print_json, print_line, print_note
-from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.errors import Unavailable
 from raftpi.system.wording import join_names
 
@@ -15,6 +14,11 @@ if TYPE_CHECKING:
     from raftpi.status import NodeStatus
 
 HEAD = ("NODE", "VERSION", "KNOWS LEVEL")
+# What each feature level brings. The role's raftpi_health.py has the same texts.
+LEVEL_FEATURES = {
+    2: "locks, leases and transactions",
+    3: "the history of keys (`raftpi history`, `revert` and `forget`)",
+}
 
 
 def status(arguments: "Namespace") -> int:
@@ -58,10 +62,8 @@ def advice(statuses: "Collection[NodeStatus]") -> str:
     if old:
         runs, them = ("runs", "it") if len(old) == 1 else ("run", "them")
         finish = f"{join_names(old)} {runs} an older release. Upgrade {them}, then {finish}"
-    what = f"what is new in feature level {highest}"
-    if level < COORDINATION_LEVEL:
-        what = "locks, leases and transactions"
-    return f"{what} cannot be used yet: {finish}"
+    what = LEVEL_FEATURES.get(level + 1, f"what is new in feature level {level + 1}")
+    return f"{what} cannot be used yet: {finish}. Afterwards no rollback is possible"
 
 
 def finish(arguments: "Namespace") -> int:

@@ -1,4 +1,4 @@
-"""Two facts about an entry that one-board.toml cannot hold, because 0.9.0 must read that file.
+"""Two facts about an entry on this board, which the check for hazards needs.
 
 Each is an empty file beside the guard, where systemd reads only *.conf. The functions raise
 RaftpiError and OSError.

@@ -115,7 +115,7 @@ def test_two_commands_lead_to_a_failover_on_the_screen(
 @pytest.mark.soak
 def test_a_gateway_gets_a_first_token_and_is_opened_with_one_line(laptop: Laptop) -> None:
     laptop.run(MAKE_BOARDS)
-    # 0.9.0 installed `raftpi_web: true` alone like this.
+    # An inventory with `raftpi_web: true` alone, and boards whose gateways have no tokens.
     inventory, old_token = laptop.clone / "ansible/inventory.yml", token_of(laptop)
     inventory.write_text(re.sub(".*raftpi_web_tokens.*\n", "", inventory.read_text()))
     for board in BOARDS:

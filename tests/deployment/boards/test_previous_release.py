@@ -1,4 +1,4 @@
-"""A cluster of the previous release is upgraded and taken back, while clients use it."""
+"""A cluster of the previous release is upgraded, taken back and upgraded for good, while in use."""
 
 import json
 import sys
@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import raftpi
-from raftpi.coordination import COORDINATION_LEVEL
+from raftpi.coordination import COORDINATION_LEVEL, FEATURE_LEVEL
 from tests.deployment.boards.background import running
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.board_cluster import BoardCluster
@@ -74,6 +74,16 @@ def doctor(owner: Owner, number: int) -> str:
     return owner.cluster.board(number).attempt("/usr/local/bin/raftpi", "doctor", "--json").stdout
 
 
+def upgrade_for_good(owner: Owner) -> None:
+    """Upgrade and finish. Then the playbook refuses the previous release."""
+    owner.play("upgrade.yml")
+    assert ask(owner, "upgrade", "finish") == {"level": FEATURE_LEVEL}
+    assert "raftpi upgrade finish" not in owner.play("upgrade.yml").printed
+    back = owner.deployment.run_playbook("-e", f"raftpi_wheel={owner.old_wheel}")
+    assert (back.exit_code != 0, bool(back.changes)) == (True, False)
+    assert "there is no way back" in " ".join(back.printed.split())
+
+
 def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: Path) -> None:
     old, new = owner.old_wheel.name.split("-")[1], raftpi.__version__
     assert old != new
@@ -101,7 +111,8 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         assert f"some run raftpi {old}" in doctor(owner, 1)
         assert f"some run raftpi {new}" in doctor(owner, 2)
 
-        owner.play("upgrade.yml")
+        printed = owner.play("upgrade.yml").printed
+        assert "raftpi upgrade finish" in printed.rpartition("Left to do:")[2]
         assert versions(owner) == [new] * 3
         check_gateways(owner)
         assert "some run raftpi" not in doctor(owner, 1)
@@ -114,6 +125,10 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         owner.play("upgrade.yml", "-e", f"raftpi_wheel={owner.old_wheel}")
         assert versions(owner) == [old] * 3
         check_gateways(owner)
+        assert stored() == before
+        owner.check_use()
+
+        upgrade_for_good(owner)
         assert stored() == before
         owner.check_use()
         writing.wait_for_progress()

@@ -7,7 +7,7 @@ from installer.board import from_result
 from installer.state import from_description
 
 NOW_S = 1_800_000_000
-RELEASE = "0.10.0-aaaa"
+RELEASE = "0.11.0-aaaa"
 LAPTOP = {"name": "laptop", "role": "admin", "public": "first"}
 RUNNING = {"UnitFileState": "enabled", "ActiveState": "active"}
 
@@ -26,7 +26,7 @@ def board(host, locks="", **facts):
 
 def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wanted=(), **survey):
     """Return a board of a cluster of three, which pi1 leads, or one with a new SD card."""
-    members = [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
+    members = _members()
     nodes = [one | {"public": f"node{one['id']}"} for one in members]
     installed = {
         "current": RELEASE,
@@ -42,7 +42,7 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
         "units": {"raftpi-led.service": RUNNING, "raftpi-web.service": RUNNING},
     }
     record = {"settings": {}, "removed": []} | (record or {})
-    files = {} if is_new else {"status": _status(members), "inventory.json": json.dumps(record)}
+    files = {} if is_new else {"status": status(), "inventory.json": json.dumps(record)}
     usual = {"id": number, "name": f"pi{number}", "release": RELEASE, "settings": {}}
     usual["is_insecure"] = False
     description = {
@@ -61,8 +61,14 @@ def three(**changes):
     return [state(number, **changes) for number in (1, 2, 3)]
 
 
-def _status(members):
+def _members():
+    return [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
+
+
+def status(level=3):
+    """Return the output of `raftpi status --json` for boards that know feature level 3."""
     usual = {"online": True, "condition": "running", "leader": 1, "standing": "voter"}
-    first, *others = (one | usual | {"heard_us_ago": 0} for one in members)
+    usual |= {"level": level, "known_level": 3}
+    first, *others = (one | usual | {"heard_us_ago": 0} for one in _members())
     times = {"quorum_silence_us": 0, "election_max_us": 1, "commit_index": 1, "term": 1}
     return json.dumps({"nodes": [first | times | {"role": "leader", "peers": others}, *others]})

@@ -13,7 +13,7 @@ from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
 from raftpi.errors import UsageError
 from raftpi.web.tokens import Tokens
-from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
+from tests.deployment.installer.boards import LAPTOP, RUNNING, state, status, three
 
 RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 
@@ -123,9 +123,22 @@ def test_only_a_new_cluster_gets_commands_to_try(monkeypatch, capsys, is_new):
     assert ("raftpi put temperature" in capsys.readouterr().out) == is_new
 
 
+@pytest.mark.parametrize("level", [2, 3])
+def test_an_unfinished_upgrade_is_left_to_do(home, monkeypatch, level):
+    monkeypatch.setattr(next_steps, "use_cluster", lambda _: True)
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, "healthy"))
+    printed = next_steps.report(three(texts={"status": status(level)}), "", [], lambda _: "")
+    left = """
+    Finish the upgrade when you are sure that you will keep this release:
+        raftpi upgrade finish
+    This allows the history of keys (`raftpi history`, `revert` and `forget`).
+    Afterwards the boards cannot go back to an earlier release."""
+    assert printed.partition("Left to do:")[2] == (left if level == 2 else "")
+
+
 @pytest.fixture
 def without_tokens(monkeypatch, capsys):
-    """Return a cluster of 0.9.0 whose inventory has only `raftpi_web: true`."""
+    """Return a cluster whose inventory has only `raftpi_web: true`."""
     monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
     ansible = FakeAnsible()
     ansible.make_boards("pi1.local YES=1")

@@ -10,6 +10,7 @@ from functools import partial
 
 import pytest
 
+from raftpi.coordination import FEATURE_LEVEL
 from tests.deployment.boards.clock import now_us
 from tests.deployment.kubernetes import image
 from tests.deployment.kubernetes.bench import images
@@ -61,6 +62,8 @@ def test_the_released_chart_is_upgraded_while_a_released_program_writes(release,
     release.upgrade(f"image.tag={images.FIRST_TAG}")
 
     assert [node["replica_id"] for node in release.wait_until_whole(3, without=old)] == replicas
+    finished = release.kubectl("exec", min(release.pods()), "--", "raftpi", "upgrade", "finish")
+    assert f"feature level {FEATURE_LEVEL}" in finished
     pause_s, count = writer.longest_pause_s(start_us), writer.assert_nothing_lost()
     table.append(f"upgrade from {COMMIT}: longest pause {pause_s:.2f} s, {count} writes")
     assert without_comments(release.secrets()) == without_comments(secrets)

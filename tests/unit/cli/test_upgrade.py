@@ -15,6 +15,7 @@ NEW = replace(status_of(1, "leader", 1), lease_us=100_000, version="0.2", known_
 OLD = replace(status_of(2, leader=1), version="0.1")
 SILENT = Offline(id=3, name="pi3", endpoint="tcp://127.0.0.1:7203")
 CANNOT = "raftpi: locks, leases and transactions cannot be used yet: "
+FINISH = "run `raftpi upgrade finish`. Afterwards no rollback is possible"
 
 
 def test_status_shows_which_board_knows_which_level(client: FakeClient, run: Run) -> None:
@@ -30,7 +31,7 @@ def test_status_shows_which_board_knows_which_level(client: FakeClient, run: Run
             ["The", "cluster", "uses", "feature", "level", "1."],
         ],
     )
-    advice = "pi2 runs an older release. Upgrade it, then run `raftpi upgrade finish`"
+    advice = f"pi2 runs an older release. Upgrade it, then {FINISH}"
     assert err == f"{CANNOT}{advice}\n"
     assert run("status")[2] == err
     document = json.loads(run("upgrade", "status", "--json")[1])
@@ -41,7 +42,7 @@ def test_status_shows_which_board_knows_which_level(client: FakeClient, run: Run
 @pytest.mark.parametrize("level", [1, 2])
 def test_the_advice_ends_with_the_upgrade(level: int, client: FakeClient, run: Run) -> None:
     client.surveyed = [replace(NEW, level=level)]
-    said = f"{CANNOT}run `raftpi upgrade finish`\n" if level == 1 else ""
+    said = f"{CANNOT}{FINISH}\n" if level == 1 else ""
     assert run("upgrade", "status")[2] == run("status")[2] == said
 
 
@@ -57,8 +58,14 @@ def test_finish_prints_the_level_or_the_refusal(client: FakeClient, run: Run) ->
     assert run("upgrade", "finish")[::2] == (1, "raftpi: pi2 runs an older release: upgrade it\n")
 
 
-def test_a_later_level_is_not_needed_for_locks(client: FakeClient, run: Run) -> None:
-    client.surveyed = [replace(NEW, level=2, known_level=3)]
-    assert run("upgrade", "status")[2] == (
-        "raftpi: what is new in feature level 3 cannot be used yet: run `raftpi upgrade finish`\n"
-    )
+@pytest.mark.parametrize(
+    ("level", "what"),
+    [
+        (2, "the history of keys (`raftpi history`, `revert` and `forget`)"),
+        (8, "what is new in feature level 9"),
+    ],
+)
+def test_the_note_names_what_the_next_level_brings(level, what, client, run) -> None:
+    client.surveyed = [replace(NEW, level=level, known_level=level + 1)]
+    said = f"raftpi: {what} cannot be used yet: {FINISH}\n"
+    assert run("upgrade", "status")[2] == run("status")[2] == said

@@ -15,6 +15,8 @@
 
 - name: Print what is left to do
   ansible.builtin.debug:
-    msg: "{{ ['Left to do:'] + raftpi_unsafe_lines }}"
-  when: raftpi_unsafe_lines | default([]) != []
+    msg: "{{ ['Left to do:'] + raftpi_left_lines }}"
+  vars:
+    raftpi_left_lines: "{{ raftpi_unsafe_lines | default([]) + raftpi_status.stdout | default('') | raftpi_unfinished_upgrade }}"
+  when: raftpi_left_lines != []
   run_once: true
