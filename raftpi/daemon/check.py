@@ -15,6 +15,7 @@ from raftpi.config.hosts_file import hosts_warnings, listen_endpoint, read_hosts
 from raftpi.daemon.listeners import Keyring, open_keyring
 from raftpi.daemon.memory import check_start
 from raftpi.errors import RaftpiError, StorageFailure
+from raftpi.fsck.newer_level import check_stored_level
 from raftpi.storage.directory import DataDirectory, check_owner
 from raftpi.storage.real_disk import RealDisk, lock_holder
 from raftpi.storage.recovery import read_contents, read_owner
@@ -62,7 +63,8 @@ def check_without_starting(config: Config, warn: Warn) -> None:
         if lock_holder(directory.lock_path):
             return
         if found is not None:
-            read_contents(disk, directory, found)
+            contents = read_contents(disk, directory, found)
+            check_stored_level(disk, directory, found.identity, contents)
     with _if_permitted("the ports", warn):
         _check_ports(config, warn)
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from raftpi.errors import DamagedData, DirectoryRefused, NewerVersion, RaftpiError, StorageFailure
+from raftpi.fsck.newer_level import check_stored_level
 from raftpi.fsck.reconstruct import DirectoryPayloads, collect_payloads, restore_identity
 from raftpi.fsck.segments import DamagedBatch, FileUse, SegmentReport, SegmentSurvey, inspect_log
 from raftpi.storage.damage import Damage, DamageFound, DamageKind, DamageRefused, RecoveryNote
@@ -133,15 +134,19 @@ class StartCheck:
 def check_start(disk: Disk, directory: DataDirectory) -> StartCheck:
     """Check whether a node would start with this directory. Nothing is changed."""
     found: IdentityFile | None = None
+    contents: DirectoryContents | None = None
     try:
         found = read_owner(disk, directory)
         contents = read_contents(disk, directory, found) if found is not None else None
+        if found is not None and contents is not None:
+            check_stored_level(disk, directory, found.identity, contents)
     except RaftpiError as error:
         at = error if isinstance(error, DamageRefused) else None
         return StartCheck(
             exit_code=error.exit_code,
             text=str(error),
             found=found,
+            contents=_without_entries(contents) if contents is not None else None,
             path=at.path if at is not None else "",
             damage=at.damage if at is not None else None,
         )

@@ -19,8 +19,9 @@ from typing import Any
 
 import msgpack
 
-from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL
-from raftpi.errors import ProtocolError
+from raftpi.coordination import FIRST_LEVEL
+from raftpi.errors import NewerVersion, ProtocolError
+from raftpi.kv.known_level import check_level
 from raftpi.kv.leases import USUAL_TTL_MS, Claim, Lease, LockRecord
 
 # Increased whenever the layout of a block changes. It is stored in the header.
@@ -220,7 +221,8 @@ def pack_items(
 def unpack_block(data: bytes) -> Block:
     """Decode a block and check the types of its fields. Raise ProtocolError if it is malformed.
 
-    The order of the blocks is checked by `StateRestorer`.
+    Raise NewerVersion for a header of a later version or feature level. The order of the blocks is
+    checked by `StateRestorer`.
     """
     try:
         fields = msgpack.unpackb(data, use_list=False)
@@ -258,7 +260,24 @@ def _content(kind: int, rest: list[Any]) -> Content:
     raise ValueError(f"kind {kind} is unknown")
 
 
+def _check_not_newer(version: Any, *fields: Any) -> None:
+    """Raise NewerVersion for the header of a later release, whatever fields it has added.
+
+    From version 2 on, the feature level is the fourth field after the version.
+    """
+    _require_ints(version)
+    if version > FORMAT_VERSION:
+        raise NewerVersion(
+            f"a snapshot has version {version}, but this version of raftpi reads only version "
+            f"{FORMAT_VERSION}: install a newer one. The data is not damaged"
+        )
+    if version > 1:
+        _require_ints(fields[3])
+        check_level(fields[3])
+
+
 def _header(rest: list[Any]) -> StateHeader:
+    _check_not_newer(*rest)
     version, *known = rest
     level: Any = FIRST_LEVEL
     longest_ttl_ms: Any = USUAL_TTL_MS
@@ -267,12 +286,8 @@ def _header(rest: list[Any]) -> StateHeader:
         *known, level = known
     elif version == FORMAT_VERSION:
         *known, level, longest_ttl_ms, all_locks_lease = known
-    if version not in (1, 2, FORMAT_VERSION) or (type(level) is int and level > FEATURE_LEVEL):
-        raise ValueError(
-            f"it has version {reprlib.repr(version)} and feature level {reprlib.repr(level)}, but "
-            f"this raftpi reads only version {FORMAT_VERSION} and level {FEATURE_LEVEL}: install "
-            "the version that wrote it, or a later one"
-        )
+    elif version != 1:
+        raise ValueError(f"version {version} is unknown")
     settings, applied_index, horizon = known
     _require_bytes(settings)
     _require_ints(applied_index, horizon, level, longest_ttl_ms, all_locks_lease)

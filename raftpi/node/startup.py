@@ -11,8 +11,8 @@ from raftpi.storage.store import NodeStorage
 def restore_machine(fresh: NodeMachine, store: NodeStorage) -> NodeMachine:
     """Return a machine with the state of the newest snapshot, or `fresh` if there is no snapshot.
 
-    Raise DamagedData if the snapshot's checksums are correct but it holds no valid state, and
-    whatever the storage raises.
+    Raise DamagedData if the snapshot's checksums are correct but it holds no valid state,
+    NewerVersion if a later release wrote it, and whatever the storage raises.
     """
     snapshot = store.recovered.snapshot
     if snapshot is None:

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftpi.coordination import FEATURE_LEVEL
-from raftpi.errors import ProtocolError
+from raftpi.errors import NewerVersion, ProtocolError
 from raftpi.kv.leases import Claim, Lease, LockRecord
 from raftpi.kv.snapshot_format import (
     FORMAT_VERSION,
@@ -106,6 +106,8 @@ def test_a_changed_block_is_a_block_or_a_protocol_error(block: Block, data: st.D
     packed[at] = data.draw(st.integers(0, 255))
     try:
         unpack_block(bytes(packed))
+    except NewerVersion:
+        assert isinstance(block.content, StateHeader) or at == 1  # the byte with the kind
     except ProtocolError as error:
         assert "state snapshot" in str(error)
 
@@ -173,17 +175,21 @@ def test_an_array_with_wrong_fields_is_not_a_block(fields: object) -> None:
 @pytest.mark.parametrize(
     "fields",
     [
-        head_fields(4),
-        [*head_fields(4), 5],
-        head_fields("1"),
+        head_fields(FORMAT_VERSION + 1),
+        [*head_fields(FORMAT_VERSION + 1), 5],
         [*head_fields(2), FEATURE_LEVEL + 1],
         [*head_fields(3), FEATURE_LEVEL + 1, 0, 0],
+        [*head_fields(3), FEATURE_LEVEL + 1, 0, 0, {"new": "field"}],
     ],
 )
-def test_a_block_of_another_format_version_is_refused(fields: list[object]) -> None:
-    with pytest.raises(
-        ProtocolError, match="this raftpi reads only version 3 and level 2: install the version"
-    ):
+def test_a_header_of_a_later_release_is_not_taken_for_damage(fields: list[object]) -> None:
+    with pytest.raises(NewerVersion, match="install a newer one"):
+        unpack_block(msgpack.packb(fields))
+
+
+@pytest.mark.parametrize("fields", [head_fields(0), head_fields("1"), [*head_fields(2), "9"]])
+def test_a_header_with_an_impossible_version_or_level_is_invalid(fields: list[object]) -> None:
+    with pytest.raises(ProtocolError, match="invalid block of a state snapshot"):
         unpack_block(msgpack.packb(fields))
 
 

@@ -4,6 +4,7 @@ import pytest
 
 from raftpi.command import Delete, Malformed, Put, SessionExpired, Stamp, unpack_result
 from raftpi.coordination import (
+    FEATURE_LEVEL,
     TRANSACTION_COUNT,
     Changed,
     ConditionFailed,
@@ -155,8 +156,9 @@ def test_the_level_must_be_in_force_first() -> None:
 
 def test_an_unknown_level_stops_the_node() -> None:
     machine = KeyValueMachine()
-    with pytest.raises(NewerVersion, match=r"feature level 3, .* knows only level 2: install"):
-        machine.apply_extended(1, TERM, pack_extended(None, RaiseLevel(level=3)))
+    said = f"feature level {FEATURE_LEVEL + 1}, .* knows only level {FEATURE_LEVEL}: install"
+    with pytest.raises(NewerVersion, match=said):
+        machine.apply_extended(1, TERM, pack_extended(None, RaiseLevel(level=FEATURE_LEVEL + 1)))
 
 
 def test_the_level_never_falls() -> None:
