@@ -17,6 +17,30 @@ from raftpi.system.permissions import Permissions, read_permissions, set_permiss
 PRIVATE_MODE = 0o600
 
 
+class ReloadTime:
+    """The time of the last reload, kept as the time of modification of a file if that exists."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._at_s = 0.0
+        with suppress(OSError), _open_regular(path) as file:
+            self._at_s = os.fstat(file.fileno()).st_mtime
+
+    def note(self) -> None:
+        """Remember that a reload runs now."""
+        self._at_s = _calendar_time_s()
+        self.save()
+
+    def age_s(self) -> float:
+        """Return the time since the last reload, or 0 if the clock was set back before it."""
+        return max(0.0, _calendar_time_s() - self._at_s)
+
+    def save(self) -> None:
+        """Give the file the time again, after it was made anew."""
+        with suppress(OSError):
+            os.utime(self._path, (self._at_s, self._at_s), follow_symlinks=False)
+
+
 class FollowedRecord:
     """The record of one file. Its methods raise no OSError, unless they say so."""
 
@@ -26,10 +50,9 @@ class FollowedRecord:
         # While it is open, its permissions can be read after it was deleted.
         self._last_file: BinaryIO | None = None
         self._permissions: Permissions | None = None
-        self._reloaded_at_s = 0.0
+        self.reload_time = ReloadTime(self._path)
         with suppress(OSError), _open_regular(self._path) as record:
             self._permissions = read_permissions(record.fileno())
-            self._reloaded_at_s = os.fstat(record.fileno()).st_mtime
 
     def permissions(self) -> Permissions | None:
         """Return those of the file, or the last that it had, or None if it never existed.
@@ -52,15 +75,6 @@ class FollowedRecord:
         with suppress(OSError):
             self.permissions()
 
-    def note_reload(self) -> None:
-        """Remember that a reload runs now."""
-        self._reloaded_at_s = _calendar_time_s()
-        self._save_time()
-
-    def reload_age_s(self) -> float:
-        """Return the time since the last reload, or 0 if the clock was set back before it."""
-        return max(0.0, _calendar_time_s() - self._reloaded_at_s)
-
     def close(self) -> None:
         """Close the followed file."""
         if self._last_file is not None:
@@ -70,11 +84,7 @@ class FollowedRecord:
     def _save(self, permissions: Permissions) -> None:
         with suppress(OSError), new_file(self._path, mode=PRIVATE_MODE) as record:
             set_permissions(record.fileno(), permissions)
-        self._save_time()
-
-    def _save_time(self) -> None:
-        with suppress(OSError):
-            os.utime(self._path, (self._reloaded_at_s, self._reloaded_at_s), follow_symlinks=False)
+        self.reload_time.save()
 
 
 def _calendar_time_s() -> float:

@@ -59,7 +59,7 @@ def marked(out):
     return [one["key"] for one in json.loads(out)["entries"] if one.get("leased")]
 
 
-@pytest.mark.parametrize("options", [()])
+@pytest.mark.parametrize("options", [(), ("--stale",)])
 def test_keys_with_a_ttl_or_a_lease_are_marked(cluster, run, options):
     revision = cluster.put(b"owner", b"1")
     cluster.run(Transaction(operations=(Put("guest", "2"),), ttl_ms=HOUR_MS))
