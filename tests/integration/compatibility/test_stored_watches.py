@@ -88,7 +88,7 @@ def check_without_a_majority(client: Client) -> None:
 
     command("cluster", "start")
     same(next_reset(stream), (False, HOME))
-    soon(runs, ["reset", "put"])
+    soon(runs, ["put"])
     soon(lambda: leaders, [None])
     client.put("home/valve", "half")
     client.delete("home/set-point")

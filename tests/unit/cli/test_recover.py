@@ -167,7 +167,7 @@ def test_a_pod_compares_terms_before_indexes_and_names_the_pods_that_are_silent(
 def test_a_lost_board_that_still_runs_is_named(
     words: Sequence[str], run: Run, cluster: FakeClient
 ) -> None:
-    cluster.surveyed = [status(2, last_index=70)]
+    cluster.surveyed = [status(2, last_index=70, last_term=9)]
     out = run(*words)[1]
     assert "pi2 runs and has more: its last entry is 70." in out
     assert "Run `raftpi recover` on pi2" in out
