@@ -56,6 +56,7 @@ def end_streams(app: Starlette) -> None:
 async def events(request: Request) -> Response:
     """Stream the events of the cluster."""
     can: dict[str, object] = dict.fromkeys(("write", "break"), is_admin(request))
+    can["backup"] = is_admin(request) and gateway_of(request).config_path is not None
     rights: Rights | None = request.state.rights if is_limited(request) else None
     if rights is not None:
         can["prefixes"] = {

@@ -126,7 +126,7 @@ def test_the_page_receives_events_until_it_ends_them(monkeypatch: pytest.MonkeyP
         await visitor.until(has_both)
         [cluster, *_] = [data for name, data in events if name == "cluster"]
         assert (cluster["leader"], cluster["chaos"]) == (visitor.page.leader(), True)
-        assert cluster["can"] == {"write": True, "break": True}
+        assert cluster["can"] == {"write": True, "break": True, "backup": False}
         end()
         await asyncio.sleep(0)
         events.clear()

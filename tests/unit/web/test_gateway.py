@@ -157,8 +157,8 @@ def test_the_restart_of_a_node_is_published(cluster: FakeCluster) -> None:
 
 def test_each_second_has_a_sample_of_throughput_and_latency(cluster: FakeCluster) -> None:
     published = PublishedEvents(cluster)
-    times = CommitStatus(count=5, p50_us=2_000, p99_us=9_000)
-    for index in (100, 600, 1_600):
+    for count, index in ((100, 100), (600, 600), (1_600, 1_657_507_274_288)):  # after a restore
+        times = CommitStatus(count=count, p50_us=2_000, p99_us=9_000)
         leader = make_status(1, commit_index=index, last_index=index, commit=times)
         cluster.publish(leader, after_us=1_000_000)
     samples = published.take("sample")

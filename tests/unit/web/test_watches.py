@@ -735,6 +735,14 @@ def test_a_table_keeps_the_rows_that_changed_last() -> None:
     assert rows[-3] == {"id": 1, "value": "new"}
 
 
+def test_a_table_drops_the_users_own_rows_last() -> None:
+    table = LiveTable((b"home/",))
+    table.update({b"home/heating": {"value": "own"}})
+    table.update({b"bulk/%d" % number: {"value": number} for number in range(ROW_COUNT + 20)})
+    rows: Any = table.document()["rows"]
+    assert [row["value"] for row in rows] == ["own", *range(21, ROW_COUNT + 20)]
+
+
 def test_the_dashboard_tries_again_after_an_error(
     cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
