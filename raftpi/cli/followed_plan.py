@@ -91,7 +91,10 @@ class Plan:
         permissions.update(list(islice(gone, GONE_COUNT)))
 
     def _usable_names(self, refused: Container[bytes]) -> set[bytes]:
-        faults = {name: REFUSED_NAME if name in refused else name_fault(name) for name, _ in self._keys.named()}
+        faults = {
+            name: REFUSED_NAME if name in refused else name_fault(name)
+            for name, _ in self._keys.named()
+        }
         directories = {
             path for name, fault in faults.items() if fault is None for path in parents(name)
         }
