@@ -51,8 +51,8 @@ HEALTHY_TIMEOUT_US = 5_000_000
 HEALTHY_US = 1_500_000
 RECOVERY_US = 20_000_000
 RECOVERY_TIMEOUT_COUNT = 10
-# A rogue board is isolated for at least this many election timeouts.
-ROGUE_TIMEOUT_COUNT = 4
+# These drills last at least so many election timeouts, or they could not show what they promise.
+SHORTEST_TIMEOUT_COUNTS = {"rogue": 4, "slow-network": 2}
 # The writes are counted in steps of at least this length, about this many in all.
 STEP_MS = 20
 STEP_COUNT = 240
@@ -231,12 +231,15 @@ class DrillRun:
         if self._leader_at_fault is None:
             raise Unavailable("there is no leader, so no fault can be injected")
         self._orders = make_fault_orders(
-            self.plan, member_names(self._leader_at_fault), self._leader_at_fault.id
+            self.plan,
+            member_names(self._leader_at_fault),
+            self._leader_at_fault.id,
+            self._election_us(),
         )
         self.nodes = tuple(order.node for order in self._orders)
+        shortest_us = SHORTEST_TIMEOUT_COUNTS.get(self.plan.drill, 0) * self._election_us()
+        self._duration_us = max(self._duration_us, shortest_us)
         if self.plan.drill == "rogue":
-            away_us = ROGUE_TIMEOUT_COUNT * self._election_us()
-            self._duration_us = max(self._duration_us, away_us)
             self._first_pre_vote_count = self._read_pre_vote_count()
         await self._tell_witnesses(self._duration_us)
         self._begin_phase("fault")
@@ -554,7 +557,7 @@ class Drills:
         problem, leader = find_problem(statuses), leader_with_lease(statuses)
         if problem or leader is None:
             raise Refused(f"a drill needs a healthy cluster: {problem}")
-        given = make_fault_orders(plan, member_names(leader), leader.id)
+        given = make_fault_orders(plan, member_names(leader), leader.id, leader.election_max_us)
         await _remove_abandoned_keys(client)
         # A board that does not allow fault injection refuses now, before anything has begun.
         for order in given:

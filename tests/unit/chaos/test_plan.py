@@ -89,7 +89,10 @@ def cuts(given: list[FaultOrder]) -> dict[int, tuple[tuple[int, ...], tuple[int,
 def test_a_drill_chooses_a_suitable_board_if_none_is_named() -> None:
     picked = {
         kind.name: [
-            order.node for order in make_fault_orders(DrillPlan(drill=kind.name), NAMES, leader=3)
+            order.node
+            for order in make_fault_orders(
+                DrillPlan(drill=kind.name), NAMES, leader=3, election_us=300_000
+            )
         ]
         for kind in CATALOGUE
     }
@@ -108,19 +111,27 @@ def test_a_drill_chooses_a_suitable_board_if_none_is_named() -> None:
 
 def test_every_drill_describes_its_fault_and_names_the_board() -> None:
     for kind in CATALOGUE:
-        first, *others = make_fault_orders(DrillPlan(drill=kind.name), NAMES, leader=1)
+        first, *others = make_fault_orders(
+            DrillPlan(drill=kind.name), NAMES, leader=1, election_us=300_000
+        )
         assert "pi" in first.description
         assert [order.description for order in others] == [""] * len(others)
 
 
 def test_a_partition_cuts_only_the_links_between_its_sides() -> None:
-    given = make_fault_orders(DrillPlan(drill="partition", sides=((1, 2), (3,))), NAMES, leader=1)
+    given = make_fault_orders(
+        DrillPlan(drill="partition", sides=((1, 2), (3,))), NAMES, leader=1, election_us=300_000
+    )
     assert cuts(given) == {1: ((3,), (3,)), 2: ((3,), (3,)), 3: ((1, 2), (1, 2))}
     assert given[0].description == "the network splits into (pi1, pi2) and (pi3)"
 
 
 def test_boards_that_are_not_named_form_another_side() -> None:
-    assert cuts(make_fault_orders(DrillPlan(drill="partition", nodes=(2,)), NAMES, leader=1)) == {
+    assert cuts(
+        make_fault_orders(
+            DrillPlan(drill="partition", nodes=(2,)), NAMES, leader=1, election_us=300_000
+        )
+    ) == {
         2: ((1, 3), (1, 3)),
         1: ((2,), (2,)),
         3: ((2,), (2,)),
@@ -129,15 +140,17 @@ def test_boards_that_are_not_named_form_another_side() -> None:
 
 def test_with_one_way_only_the_messages_of_the_first_side_are_lost() -> None:
     plan = DrillPlan(drill="partition", nodes=(1,), one_way=True)
-    assert cuts(make_fault_orders(plan, NAMES, leader=1)) == {1: ((), (2, 3))}
+    assert cuts(make_fault_orders(plan, NAMES, leader=1, election_us=300_000)) == {1: ((), (2, 3))}
 
 
 def test_without_a_watchdog_killed_processes_restart_at_the_end_of_the_drill() -> None:
     plan = DrillPlan(drill="kill", nodes=(1, 2), duration_s=7, watchdog=False)
-    given = make_fault_orders(plan, NAMES, leader=1)
+    given = make_fault_orders(plan, NAMES, leader=1, election_us=300_000)
     assert [(order.node, order.down_ms) for order in given] == [(1, 7000), (2, 7000)]
     assert given[0].description == "pi1 and pi2 are killed"
-    [order] = make_fault_orders(DrillPlan(drill="kill-leader"), NAMES, leader=1)
+    [order] = make_fault_orders(
+        DrillPlan(drill="kill-leader"), NAMES, leader=1, election_us=300_000
+    )
     assert order.down_ms == 0
 
 
@@ -157,8 +170,15 @@ def test_a_plan_that_makes_no_sense_for_these_boards_is_refused(
     plan: DrillPlan, reason: str
 ) -> None:
     with pytest.raises(UsageError, match=reason):
-        make_fault_orders(plan, NAMES, leader=1)
+        make_fault_orders(plan, NAMES, leader=1, election_us=300_000)
 
 
 def test_boards_may_be_typed_in_capital_letters() -> None:
     assert parse_boards("PI1,2/pi3", {"pi1": 1, "pi2": 2, "pi3": 3}) == {"sides": ((1, 2), (3,))}
+
+
+@pytest.mark.parametrize(("election_us", "delay_ms"), [(300_000, 500), (3_000_000, 3200)])
+def test_a_slow_network_outlasts_the_election_timeout(election_us, delay_ms) -> None:
+    [order] = make_fault_orders(DrillPlan(drill="slow-network"), NAMES, 1, election_us)
+    assert order.chaos == {"delay_ms": delay_ms}
+    assert order.description == f"pi1: messages are delayed by {delay_ms} ms"
