@@ -1,5 +1,5 @@
-// The buttons of a user who has logged in.
-import { fetchFile, html, PageElement, state } from './gateway.js';
+// The buttons to log out and to download a backup, which the playground does not have.
+import { fetchFile, html, PageElement, state, whyNotCurrent } from './gateway.js';
 import { logOut, token } from './login.js';
 
 customElements.define('raft-logout', class extends PageElement {
@@ -12,6 +12,7 @@ customElements.define('raft-logout', class extends PageElement {
 customElements.define('raft-backup', class extends PageElement {
   isBusy = false;
   errorText = '';
+  hasOutage = false;
 
   async download() {
     Object.assign(this, { isBusy: true, errorText: '' }).draw();
@@ -28,7 +29,9 @@ customElements.define('raft-backup', class extends PageElement {
   }
 
   view() {
-    if (!token || !state.cluster?.can.write) return '';
+    if (!state.cluster?.can.backup) return '';
+    if (this.hasOutage && !whyNotCurrent()) this.errorText = '';
+    this.hasOutage = !!whyNotCurrent();
     return html`<button ?disabled=${this.isBusy || state.isDisconnected} @click=${this.download}>Download a backup</button>
       <p class="notice" role="alert">${this.errorText}</p>`;
   }

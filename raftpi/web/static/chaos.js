@@ -39,8 +39,11 @@ function filesOf({ id, verdict }) {
   return files;
 }
 
-const resultView = ({ id, verdict }, { report, diagram }, chooseAnother) => html`
+const saidView = (said) => html`<ul>${said.map((line) => html`<li>${line}</li>`)}</ul>`;
+
+const resultView = ({ id, verdict, said }, { report, diagram }, chooseAnother) => html`
   <p class="verdict">${verdict.passed ? '✓' : '✗'} ${verdict.text}</p>
+  ${saidView(said)}
   ${verdict.rogue ? rogueView(verdict.rogue) : ''}
   <dl class="verdicts">${[
     ['without a leader', `${formatCount(verdict.leaderless_ms)} ms`],
@@ -52,9 +55,12 @@ const resultView = ({ id, verdict }, { report, diagram }, chooseAnother) => html
   ].map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
   ${diagram && html`<details><summary>Show the diagram</summary>
     <a href=${diagram} download="drill-${id}.svg"><img src=${diagram} alt="Writes, leaders and the fault over time"></a></details>`}
-  <p class="row"><button class="primary" @click=${chooseAnother}>Inject another fault</button>
+  <p class="row">${state.cluster.can.break ? html`<button class="primary" @click=${chooseAnother}>Inject another fault</button>` : ''}
     ${report && html`<a href=${report} download="drill-${id}.json" aria-describedby="help-save">Save the report</a>`}</p>
   ${help('save', 'A JSON file with the settings and everything that was measured.')}`;
+
+const endView = ({ can_end: canEnd }, end) => (canEnd ? html`<button @click=${end} ?disabled=${state.isDisconnected} aria-describedby="help-end">End it now</button>
+  ${help('end', 'Removes the fault immediately. The result covers the time until then.')}` : html`<p>Killed nodes stay down until the time is over.</p>`);
 
 /** A running drill, or its result. `rogue` has the terms for the two curves, if they are known. */
 const drillView = (drill, rogue, end, chooseAnother) => html`
@@ -62,11 +68,10 @@ const drillView = (drill, rogue, end, chooseAnother) => html`
     <h3>${drill.title}</h3>
     ${drill.verdict ? resultView(drill, filesOf(drill), chooseAnother) : html`<p><b>${PHASES[drill.phase]}</b></p>
       <progress max=${drill.duration_ms} .value=${drill.elapsed_ms} aria-label="Progress"></progress>
-      <ul>${drill.said.map((line) => html`<li>${line}</li>`)}</ul>
+      ${saidView(drill.said)}
       ${drill.drill === 'rogue' && rogue ? rogueView(rogue) : ''}
       <p><b>${formatCount(drill.acknowledged_count)}</b> writes confirmed, ${drill.failed_count} failed, ${drill.unknown_count} unknown</p>
-      ${drill.can_end ? html`<button @click=${end} ?disabled=${state.isDisconnected} aria-describedby="help-end">End it now</button>
-      ${help('end', 'Removes the fault immediately. The result covers the time until then.')}` : html`<p>Killed nodes stay down until the time is over.</p>`}`}
+      ${state.cluster.can.break ? endView(drill, end) : ''}`}
   </div>`;
 
 customElements.define('raft-drills', class extends PageElement {

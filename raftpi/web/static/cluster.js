@@ -62,6 +62,7 @@ function putKeysFirst() {
   if (document.querySelector('.keys-first')) return;
   const top = Object.assign(document.createElement('div'), { className: 'keys-first' });
   top.append(...document.querySelectorAll('.health, .keys'));
+  top.querySelector('.keys header').append(document.createElement('raft-logout'));
   document.body.prepend(top);
 }
 
@@ -83,7 +84,7 @@ customElements.define('raft-headline', class extends PageElement {
       ${isDisconnected && !state.isResuming && others.length ? html`<nav aria-label="Dashboards of the other nodes">Go to ${others.map(({ name, url }) => html`
         <a href=${url}>${name}</a> `)}</nav>` : ''}
       <p class="row"><button aria-pressed=${this.isExplaining} @click=${this.toggleExplanations}>Explain</button>
-      <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button><raft-logout></raft-logout></p>`;
+      <button class="color-scheme" @click=${toggleColorScheme}>Light / dark</button>${cluster?.can.prefixes ? '' : html`<raft-logout></raft-logout>`}</p>`;
   }
 });
 
@@ -148,12 +149,23 @@ const SHORT_NOTICE_LENGTH = 40; // every card has room for so many characters
 const fitOnCircle = (nodes) => nodes.every((node) => !(node.needs_person?.length > SHORT_NOTICE_LENGTH))
   || (nodes.length <= 3 && matchMedia('(min-width: 80rem)').matches);
 
+const SHOWN_INDEX_LENGTH = '123,456'.length;
+
+/** The last index of a log and of the longest log. After a restore they have 13 digits, so equal leading groups are left out. */
+function logView({ last_index: last, highest_index: highest }) {
+  const [own, longest] = [last, highest].map(formatCount);
+  const leading = longest.slice(0, -SHOWN_INDEX_LENGTH).match(/\d+,/g) ?? [];
+  const common = own.length === longest.length ? leading.map((_, i) => leading.slice(0, i + 1).join('')).findLast((start) => own.startsWith(start)) : undefined;
+  const shorten = (text) => (common ? `…${text.slice(common.length)}` : text);
+  return html`log <b title=${own}>${shorten(own)}</b><wbr>/${shorten(longest)}`;
+}
+
 const nodeView = (node, { x, y }, caughtUp) => html`
   <article class="node" data-node=${node.id} aria-label=${node.name} .style="left:${percent(x)};top:${percent(y)};--y:${y}">
     ${ledView(node.lamp)}
     <h2>${node.name}</h2>
     <p><b>${ledSymbol(node.lamp)} ${node.lamp.meaning}</b></p>
-    <p class="log">log <b>${formatCount(node.last_index)}</b>/${formatCount(node.highest_index)} <span>term ${node.term}</span></p>
+    <p class="log">${logView(node)} <span>term ${node.term}</span></p>
     <progress .value=${caughtUp} aria-label="How far ${node.name} has caught up"></progress>
     <p class="notice">${node.needs_person || node.mischief || silence(node)}</p>
     ${servicesView(node.name)}
@@ -163,6 +175,12 @@ const nodeView = (node, { x, y }, caughtUp) => html`
 function inContact({ nodes, leader }) {
   const received = nodes.find((node) => node.id === leader)?.heard;
   return nodes.map(({ id, lamp }) => lamp.color !== 'red' && received?.find((peer) => peer.id === id)?.lately !== false);
+}
+
+/** Return the text in the ring. It counts the ring's voters, for `quorum.alive` keeps a silent node for some seconds. */
+function describeQuorum({ nodes, quorum }, contacts) {
+  const count = quorum.has ? nodes.filter(({ standing }, i) => contacts[i] && standing !== 'learner').length : quorum.alive;
+  return `${count < quorum.needed ? 'no ' : ''}quorum ${Math.min(count, quorum.alive)}/${quorum.voters}`;
 }
 
 customElements.define('raft-nodes', class extends PageElement {
@@ -179,7 +197,8 @@ customElements.define('raft-nodes', class extends PageElement {
 
   view() {
     if (!state.cluster) return '';
-    const { nodes, quorum, term } = state.cluster;
+    const { nodes, term } = state.cluster;
+    const contacts = inContact(state.cluster);
     const positions = nodePositions(nodes.length);
     const positionOf = new Map(nodes.map((node, i) => [node, positions[i]]));
     const isNewLeader = state.nowMs() - state.terms.at(-1)?.at_ms < NEW_LEADER_MS;
@@ -188,7 +207,7 @@ customElements.define('raft-nodes', class extends PageElement {
     return html`<div class="nodes ${nodes.length > 3 ? 'many-nodes' : ''} ${fitOnCircle(nodes) ? '' : 'as-list'} ${state.services.count ? 'with-services' : ''}"
       .style="--node-count:${nodes.length};--service-count:${state.services.count}">
       <svg class="links" aria-hidden="true">${drawn.map(([line]) => line)}</svg>${drawn.map(([, message]) => message)}
-      ${termDial(term, `${quorum.has ? '' : 'no '}quorum ${quorum.alive}/${quorum.voters}`, inContact(state.cluster), positions.reduce((sum, { y }) => sum + y / nodes.length, 0))}
+      ${termDial(term, describeQuorum(state.cluster, contacts), contacts, positions.reduce((sum, { y }) => sum + y / nodes.length, 0))}
       ${nodes.map((node, i) => nodeView(node, positions[i], caughtUp[i]))}</div>
       ${help('nodes', '● heartbeat, ○ reply, ? vote request, ✓ vote, ✕ cut connection. Followers send each other nothing, so their lines are thin. The animation is much slower than the real messages. The bar shows how far a node has caught up with the log.')}`;
   }

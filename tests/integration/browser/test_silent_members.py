@@ -110,3 +110,25 @@ def test_a_phone_shows_the_health_first_and_each_state_in_its_colour(
         page.screenshot(path=tmp_path / f"{state}.png", animations="disabled")
         page.close()
     assert len(colours) == 3
+
+
+@pytest.mark.parametrize("width", [320, 1280])
+def test_the_indexes_after_a_restore_stay_on_their_cards(chromium, url, width, tmp_path):
+    index = 1_657_507_274_288
+    statuses = [make_status(1, last_index=index), make_status(2, last_index=index - 2_000_000)]
+    page = open_page(chromium, url, *statuses, viewport={"width": width, "height": 720})
+    logs = ["log …274,288/…274,288", "log …505,274,288/…507,274,288", "log 0/1,657,507,274,288"]
+    expect(page.locator(".log")).to_contain_text(logs)
+    page.screenshot(path=tmp_path / "restored.png")
+    assert page.locator(".node").evaluate_all(
+        "all => all.every((it) => it.scrollWidth <= it.clientWidth)"
+    )
+    page.close()
+
+
+def test_the_label_of_the_ring_counts_what_the_ring_shows(chromium, url):
+    """A node counts as alive for two election timeouts after it was last heard."""
+    page = open_page(chromium, url, make_status(1, alive_count=3), make_status(2, alive_count=3))
+    expect(page.locator(".term-dial [data-on=true]")).to_have_count(2)
+    expect(page.locator(".term-dial")).to_contain_text("quorum 2/3")
+    page.close()
