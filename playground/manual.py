@@ -1,6 +1,7 @@
 """Write the manual as web pages: README.md, and each file that its links lead to."""
 
 import html
+import re
 import shutil
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -59,6 +60,9 @@ def render(source: Path) -> tuple[str, list[Path]]:
         return f"<h1>{source.relative_to(ROOT)}</h1>\n<pre>{html.escape(text)}</pre>\n", []
     tokens = MARKDOWN.parse(text)
     linked = []
+    for token in tokens:
+        if token.info == "mermaid":
+            token.type, token.content = "html_block", state_diagram(token.content)
     for link in (child for token in tokens for child in token.children or ()):
         url = urlsplit(str(link.attrs.get("href", "")))
         if url.scheme or not url.path:
@@ -73,3 +77,24 @@ def render(source: Path) -> tuple[str, list[Path]]:
             link.attrs["href"] = url._replace(path=f"{path.as_posix()}.html").geturl()
             linked.append(target)
     return MARKDOWN.renderer.render(tokens, MARKDOWN.options, {}), linked
+
+
+def state_diagram(source: str) -> str:
+    """Return a state diagram of Mermaid as HTML: a column for each state, a row for each arrow.
+
+    The first state is the initial one. Raises ValueError for another kind of diagram.
+    """
+    arrows = re.findall(r"^ *(\w+) --> (\w+): (.*)$", source, re.MULTILINE)
+    if not source.startswith("stateDiagram") or not arrows:
+        raise ValueError(f"only state diagrams can be drawn, not {source.split()[0]}")
+    states = list(dict.fromkeys(state for arrow in arrows for state in arrow[:2]))
+    parts = [f"<b>{state.replace('_', '_<wbr>')}</b>" for state in states]
+    for row, (start, end, label) in enumerate(arrows, start=2):
+        # Each state has two columns of the grid, so that an arrow begins below its middle.
+        first, last = (2 * states.index(state) + 2 for state in (start, end))
+        parts.append(
+            f'<p style="grid-area:{row}/{first}/auto/{last}" '
+            f'class="{"right" if first < last else "left"}" '
+            f'title="{start} to {end}">{html.escape(label)}</p>'
+        )
+    return f'<figure class="states" style="--count:{len(states)}">{"".join(parts)}</figure>\n'

@@ -29,7 +29,7 @@ from raftpi.storage.disk import MeteredDisk
 from raftpi.storage.scrub import ScrubbedStore
 from raftpi.system import clock
 from raftpi.system.systemd import SystemdNotifier
-from raftpi.transport.client_protocol import CallerRole
+from raftpi.transport.client_protocol import CallerRole, FaultRequest
 from raftpi.transport.peer_protocol import PeerFrame
 
 # Browsers allow a site much more than this for each of seven nodes.
@@ -178,6 +178,12 @@ class Board:
         node = make_node(config, store, journal, config.store.limit_bytes or DATA_BYTES)
         jobs = DiskJobRunner(store, ScrubbedStore(store))
         self._disk_queue = PageDiskQueue(store, jobs, clock.now_us, self._disk, self._host.store)
+        self._faults = FaultInjector(
+            names={member.id: member.name for member in config.members},
+            crash=self._host.crash,
+            random=Random(SYSTEM_RANDOM.getrandbits(64)),
+            disk=self._disk,
+        )
         self._loop = Loop(
             config=config,
             node=node,
@@ -187,12 +193,7 @@ class Board:
             journal=journal,
             notifier=SystemdNotifier(None, None, journal.log),
             wear=make_wear_meter(config, self._metered_disk, self._disk_queue, node),
-            faults=FaultInjector(
-                names={member.id: member.name for member in config.members},
-                crash=self._host.crash,
-                random=Random(SYSTEM_RANDOM.getrandbits(64)),
-                disk=self._disk,
-            ),
+            faults=self._faults,
             clock_us=clock.now_us,
         )
         self._disk_queue.run(())  # starts the maintenance that recovery has left
@@ -214,7 +215,10 @@ class Board:
         self._peers.heard(node_id, clock.now_us())
 
     def peer_lost(self, node_id: int) -> None:
-        """Note that another node was ended."""
+        """Note that another node was ended. That happens only on purpose, so it is a drill."""
+        now_us = clock.now_us()
+        if (self._faults.until_us or 0) < now_us:
+            self._faults.begin(FaultRequest(request_id=0, duration_ms=0), now_us)
         if self._peers.disconnect(node_id):
             self._loop.lost.append(node_id)
 

@@ -1,5 +1,6 @@
 // Which nodes run in which window, how many there are, and starting again from nothing.
 import { COUNTS, change, end, isHere, nodeIds, settings, start } from './cluster.js';
+import { answerButton, delayAnswers } from './static/editor/answers.js';
 import { help, html, PageElement, redraw, state } from './static/gateway.js';
 
 function toggle(id) {
@@ -18,6 +19,20 @@ const nodeView = (id) => html`<li class="row"><label><input type="checkbox" .che
   <button @click=${() => openWindow(id)} aria-label="Own window for pi${id}">Own window</button></li>`;
 
 customElements.define('raft-windows', class extends PageElement {
+  isAsking = false;
+
+  ask(isAsking) {
+    this.isAsking = isAsking;
+    delayAnswers();
+    this.draw();
+    this.querySelector(isAsking ? '[aria-labelledby=anew]' : '[aria-describedby=help-anew]').focus();
+  }
+
+  questionView() {
+    return html`<div role="group" aria-labelledby="anew" tabindex="-1"><p class="notice" id="anew">Delete all keys? This cannot be undone.</p>
+      <p class="row">${answerButton('Yes, delete all', () => change({ run: settings.run + 1 }))}${answerButton('Keep them', () => this.ask(false))}</p></div>`;
+  }
+
   view() {
     if (!state.cluster) return '';
     return html`<section class="panel" aria-labelledby="windows"><h2 id="windows">Windows as computers</h2>
@@ -27,7 +42,8 @@ customElements.define('raft-windows', class extends PageElement {
         <p>All data is in this browser. It is still there after a reload.</p>
         <p class="row"><label>Nodes <select @change=${({ target }) => change({ count: Number(target.value) })}>${COUNTS.map((count) => html`
           <option ?selected=${count === settings.count}>${count}</option>`)}</select></label>
-        <button @click=${() => change({ run: settings.run + 1 })} aria-describedby="help-anew">Start again from nothing</button></p>
+        <button @click=${() => this.ask(true)} aria-describedby="help-anew">Start again from nothing</button></p>
+        ${this.isAsking ? this.questionView() : ''}
         ${settings.timing === 'wifi' ? html`<p class="row">The nodes use the slower timing of Wi-Fi.
           <button @click=${() => change({ timing: 'wired' })}>Use the quick timing</button></p>` : ''}
         ${help('anew', 'Deletes the data of all nodes.')}

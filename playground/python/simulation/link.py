@@ -14,6 +14,7 @@ RANGES = {
     "nodes": (1, BOARD_COUNT),
     "seed": (0, MAX_SEED),
     "left": (0, MAX_LENGTH_US),
+    "task": (1, 1),
     "kept": (0, MAX_ACTION_COUNT),
     "end": (0, MAX_LENGTH_US),
     "at": (0, MAX_LENGTH_US),
@@ -31,6 +32,7 @@ class Link:
 
     `left_us` is when the visitor first acted in the lesson, whose later actions are left out.
     Several actions can have that time, so `kept_count` is how many of the lesson's actions stay.
+    `is_task` says that the visitor has left the lesson for its task.
     `at_us` is the time to show. `digest` is the hash of the trace at `end_us`.
     """
 
@@ -38,6 +40,7 @@ class Link:
     setup: Setup = Setup()  # noqa: RUF009  it is frozen
     left_us: int | None = None
     kept_count: int | None = None
+    is_task: bool = False
     actions: tuple[tuple[int, str], ...] = ()
     end_us: int | None = None
     at_us: int | None = None
@@ -51,6 +54,7 @@ def write_link(link: Link) -> str:
         if link.lesson
         else [("nodes", link.setup.node_count), ("seed", link.setup.seed)]
     )
+    parts += [("task", 1)] if link.is_task else []
     parts += [(time_us, _escape(text)) for time_us, text in link.actions]
     parts += [("end", link.end_us), ("at", link.at_us), ("hash", link.digest)]
     return "&".join([f"{name}={value}" for name, value in parts if value is not None])
@@ -86,6 +90,7 @@ def read_link(fragment: str) -> Link:
         setup=Setup(numbers.get("nodes", usual.node_count), numbers.get("seed", usual.seed)),
         left_us=numbers.get("left"),
         kept_count=numbers.get("kept"),
+        is_task="task" in numbers and "left" in numbers and "lesson" in texts,
         actions=tuple(actions),
         end_us=numbers.get("end"),
         at_us=numbers.get("at"),

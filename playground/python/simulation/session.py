@@ -82,6 +82,8 @@ class Session:
         run, captions, title, task = _begin(link)
         if link.actions and link.left_us is None:
             link = replace(link, left_us=run.now_us)
+        if task and not link.actions and link.left_us == task["at_us"]:
+            link = replace(link, is_task=True)  # nothing else leaves a lesson without an action
         notice, script_count = None, len(run.actions)
         for time_us, text in link.actions:
             run.run_to(time_us)
@@ -110,6 +112,7 @@ class Session:
                     "summary": one.summary,
                     "difference": one.difference,
                     "introduced": one.introduced,
+                    "explains": one.explains,
                 }
                 for one in LESSONS.values()
             ],

@@ -77,7 +77,7 @@ function addButton({ recording, step }, act) {
 }
 
 function rulesView({ recording, step }, act) {
-  const switchView = (label, verb, isOn) => html`<button role="switch" aria-checked=${isOn} @click=${() => act(`${verb} ${isOn ? 'off' : 'on'}`)}>${label}</button>`;
+  const switchView = (label, verb, isOn) => html`<button role="switch" data-word=${verb} aria-checked=${isOn} @click=${() => act(`${verb} ${isOn ? 'off' : 'on'}`)}>${label}</button>`;
   return [switchView('Figure 2 elections', 'figure-2', recording.hasFigure2At(step)), switchView('Pre-vote', 'pre-vote', recording.hasPreVoteAt(step))];
 }
 

@@ -41,6 +41,18 @@ export function goBack(player) {
 /** Return what the current caption introduces, if it is one of those before which the page hides unexplained parts. */
 export const introducedPart = ({ live, captionIndex }) => live?.lesson?.introduced[captionIndex];
 
+/** Return the words that this lesson explains in a later caption. */
+const wordsToCome = ({ live, captionIndex }) => Object.keys(live.lesson?.explains ?? {}).filter((word) => live.lesson.explains[word] > captionIndex + 1);
+
+/** Return the words that a student of this lesson or task has not met yet. page.css hides the parts that have them. */
+export function unexplainedWords(player) {
+  const { live } = player;
+  const lesson = live?.isTask ? live.leftLesson : live?.lesson;
+  if (!lesson) return [];
+  const later = live.lessons.slice(live.lessons.findIndex(({ name }) => name === lesson.name) + 1);
+  return [...wordsToCome(player), ...later.flatMap(({ explains }) => Object.keys(explains))];
+}
+
 function freeRunView({ isAtEnd, moment, live: { lessons, leftLesson, endUs } }) {
   const nodes = nodesAt(moment);
   const leader = newestLeader(nodes);
@@ -79,4 +91,5 @@ export function lessonView(player) {
   return html`<section class="lesson panel" aria-label="Lesson">${view(player)}</section>`;
 }
 
-export const differenceView = ({ difference }) => html`<p class="difference"><b>${sourceLink('Raft paper')} and raftpi:</b> ${withLinks(difference)}</p>`;
+export const differenceView = (player) => html`<p class="difference" ?data-early=${wordsToCome(player).length}>
+  <b>${sourceLink('Raft paper')} and raftpi:</b> ${withLinks(player.live.lesson.difference)}</p>`;

@@ -8,7 +8,7 @@ export class LiveRun {
   isOver = false;
   /** The lesson that the visitor has left with an action: one of `lessons`, with `timeUs` of the caption to go back to. */
   leftLesson = null;
-  /** Whether the lesson was left at the moment at which its `task` begins. */
+  /** Whether the visitor has left the lesson for its `task`. */
   isTask = false;
   #simulator;
 
@@ -30,6 +30,7 @@ export class LiveRun {
     this.task = answer.task;
     this.lesson = this.lessons.find(({ name }) => name === answer.lesson) ?? null;
     this.captions = answer.captions.map(([timeUs, text]) => ({ timeUs, step: this.recording.stepAt(timeUs), text }));
+    this.isTask = link.has('task');
     if (link.has('left')) this.#leaveLesson(Number(link.get('left')));
     this.#take(answer);
   }
@@ -37,9 +38,8 @@ export class LiveRun {
   #leaveLesson(leftUs) {
     if (!this.lesson) return;
     const caption = this.captions.findLast(({ timeUs }) => timeUs <= leftUs);
-    const isTask = leftUs === this.task.at_us;
-    const leftLesson = { ...this.lesson, timeUs: isTask ? this.task.lesson_end_us : caption?.timeUs };
-    Object.assign(this, { leftLesson, isTask, lesson: null, captions: [] });
+    const leftLesson = { ...this.lesson, timeUs: this.isTask ? this.task.lesson_end_us : caption?.timeUs };
+    Object.assign(this, { leftLesson, lesson: null, captions: [] });
   }
 
   #take({ steps = [], end_us: endUs, hash, is_over: isOver }) {

@@ -92,9 +92,9 @@ function rowView(recording, node, columns, progress, leader) {
 }
 
 const legendView = (hasProgress) => html`<p class="legend" aria-hidden="true">
-  <span><i class="entry" data-place="committed" data-synced data-term-color="2">2</i> term</span>
+  <span><i class="entry" data-place="committed" data-synced data-term-color="2">2</i> its term</span>
   ${Object.entries(PLACES).map(([place, text]) => html`<span><i class="entry" data-place=${place} ?data-synced=${place !== 'memory'}></i> ${text}</span>`)}
-  ${hasProgress ? html`<span><i class="marks" data-matched data-match></i> match</span> <span><i class="marks" data-next></i> next</span>` : ''}</p>`;
+  ${hasProgress ? html`<span data-word="match"><i class="marks" data-matched data-match></i> match</span> <span data-word="match"><i class="marks" data-next></i> next</span>` : ''}</p>`;
 
 /** All logs, with the match and next index that the newest leader has for each of them. */
 export function logGridView(moment) {

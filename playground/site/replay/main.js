@@ -5,7 +5,7 @@ import { followWithAddress, keepAddress, writeAddress } from './address.js';
 import { clusterView } from './cluster-view.js';
 import { controlsView, jumpsView, seconds } from './controls.js';
 import { EXAMPLES, fetchRecording, recordingListView, saveRecording } from './files.js';
-import { differenceView, goBack, goOn, introducedPart, lessonListView, lessonView } from './lesson.js';
+import { differenceView, goBack, goOn, introducedPart, lessonListView, lessonView, unexplainedWords } from './lesson.js';
 import { LiveRun } from './live-run.js';
 import { logGridView } from './log-grid.js';
 import { nodesAt } from './node.js';
@@ -205,7 +205,8 @@ function headerView() {
     <nav aria-label="Other runs">
       ${live ? listView('Lessons', lessonListView(live)) : ''}
       ${!live && !state.isOpening ? html`<a class="button" href=${location.pathname}>Live run and lessons</a>` : ''}
-      ${listView('Recordings', recordingListView(openFile))}</nav></header>`;
+      ${listView('Recordings', recordingListView(openFile))}
+      <a href="manual/docs/CONCEPTS.md.html#glossary" target="_blank">Glossary</a></nav></header>`;
 }
 
 const shareView = ({ live, recording }) => html`<section class="share row" aria-label="This run">
@@ -231,12 +232,12 @@ function runView(player) {
   // In a recording, only a message has something to show.
   const onSelect = (selected) => (live || 'message' in selected) && selection.open(selected);
   return html`<main class="run" ?inert=${state.isOpening} data-busy=${player.isBusy} ?data-live=${live} ?data-lesson=${live?.lesson}
-    ?data-left-lesson=${live?.leftLesson} data-introduced=${introduced ?? 'all'}>
+    ?data-left-lesson=${live?.leftLesson} ?data-task=${live?.isTask} data-introduced=${introduced ?? 'all'} data-unexplained=${unexplainedWords(player).join(' ')}>
     ${introduced ? html`<div class="sentence"><h1 tabindex="-1">How computers agree</h1></div>` : sentenceView(player, state.note)}
     <div class="side">${live ? lessonView(player) : ''}
       <section class="logs panel" aria-label="Logs" style="--node-count:${nodesAt(moment).length}">${logGridView(moment)}</section>${journalView(player)}</div>
     <section class="cluster" aria-label="Nodes">${clusterView(moment, { selected: selection.current, onSelect, hasTerms: introduced !== 'nodes' })}</section>
-    ${live?.lesson ? differenceView(live.lesson) : ''}
+    ${live?.lesson ? differenceView(player) : ''}
     ${selection.current ? menuView(moment, selection.current, live && act) : ''}
     ${live ? toolsView(player, { act, begin }) : ''}${controlsView(player)}${jumpsView(player)}${live ? shareView(player) : ''}</main>`;
 }

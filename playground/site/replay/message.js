@@ -43,7 +43,7 @@ const LEGEND = [
   ['lost', { kind: 'AppendEntries' }, true],
 ];
 
-export const symbolsLegend = LEGEND.map(([text, message, isLost]) => html`<span>${symbolView(message, isLost)} ${text}</span>`);
+export const symbolsLegend = LEGEND.map(([text, message, isLost]) => html`<span data-word=${text}>${symbolView(message, isLost)} ${text}</span>`);
 
 export const routeOf = (recording, { from, to }) => `from ${recording.nameOf(from)} to ${recording.nameOf(to)}`;
 

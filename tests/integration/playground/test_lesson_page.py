@@ -10,6 +10,7 @@ from playground.python.simulation.lessons import LESSONS
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.playground.conftest import serving
 from tests.integration.playground.live_page import IS_ON_TOP, LivePage, in_cpython
+from tests.integration.playground.simulation.captions import played
 from tests.integration.playground.visitor import Visitor
 from tests.support.soak import soak_except
 
@@ -81,6 +82,35 @@ def test_the_first_screen_has_no_word_that_is_explained_later(live, size):
     live.button("Next").click()
     expect(live.page.get_by_role("region", name="Logs")).to_be_visible()
     expect(live.sentence).to_contain_text("pi1 commits entry 2")
+
+
+@pytest.mark.parametrize("name", soak_except(["figure-2", "election", "write"], LESSONS))
+def test_the_page_shows_no_word_before_a_caption_has_had_it(live, name):
+    words = "figure 2|match|next index|pre-vote|pre-candidate|snapshot|seed|trace|sync|quorum"
+    earlier = list(LESSONS)[: list(LESSONS).index(name)]
+    told = " ".join(text for one in earlier for _, text in played(one)[1])
+    live.page.set_viewport_size(PROJECTOR)
+    for time_us, text in played(name)[1]:
+        live.open(f"lesson={name}&at={time_us}")
+        told += f" {text}"
+        shown = re.findall(words, live.page.inner_text("body").lower())
+        assert set(shown) <= set(re.findall(words, told.lower())), text
+
+
+@pytest.mark.parametrize("name", soak_except(["write", "figure-8"], LESSONS))
+def test_the_controls_cover_no_log_in_a_task(live, name):
+    live.page.set_viewport_size({"width": 390, "height": 720})
+    live.open(in_cpython(f"lesson={name}")["task"]["link"])
+    last_log = live.page.locator("[data-log]").last.bounding_box()
+    controls = live.page.get_by_role("region", name="Time").bounding_box()
+    assert last_log["y"] + last_log["height"] <= controls["y"]
+
+
+def test_the_glossary_is_linked(live):
+    with live.page.expect_popup() as popup:
+        live.page.get_by_role("link", name="Glossary").click()
+    expect(popup.value.get_by_role("cell", name="quorum", exact=True)).to_be_attached()
+    popup.value.close()
 
 
 def test_the_sources_are_named_and_linked(live):

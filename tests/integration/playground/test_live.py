@@ -164,10 +164,23 @@ def open_at_last_caption(live: LivePage, name: str) -> None:
     live.open(f"lesson={name}&at={in_cpython(f'lesson={name}')['captions'][-1][0]}")
 
 
-def test_the_task_of_a_lesson_stays_while_it_is_done(live: LivePage) -> None:
+def test_the_task_stays_after_a_step_back_an_action_and_a_reload(live: LivePage) -> None:
+    live.open(in_cpython("lesson=write")["task"]["link"])
+    live.button("◀ Back").click()
+    live.settle()
+    live.choose(live.node(2), "Kill the process")
+    live.expect_in_address("kill.2")
+    live.open(live.fragment)
+    expect(live.caption).to_contain_text(LESSONS["write"].task.actions)
+
+
+def test_an_action_at_the_last_caption_does_not_begin_the_task(live: LivePage) -> None:
     open_at_last_caption(live, "write")
     live.choose(live.node(2), "Kill the process")
-    expect(live.caption).to_contain_text(LESSONS["write"].task.actions)
+    expect(live.caption).to_contain_text("the lesson has ended")
+    live.expect_in_address("kill.2")
+    live.open(live.fragment)
+    expect(live.caption).to_contain_text("the lesson has ended")
 
 
 def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) -> None:
@@ -212,7 +225,7 @@ def test_the_picture_agrees_with_the_sentence(live: LivePage) -> None:
 def test_after_a_step_back_in_a_lesson_an_action_begins_at_the_picture(live: LivePage) -> None:
     time_us, _ = in_cpython("lesson=election")["captions"][1]
     live.open(f"lesson=election&at={time_us}")
-    expect(live.page.get_by_role("textbox", name="Seed")).to_have_value("23")
+    expect(live.page.locator("[name=seed]")).to_have_value("23")
     expect(live.page.get_by_role("status")).to_have_text(re.compile(r"^\s*pi1 loses .*log\s*$"))
     live.button("◀ Back").click()
     live.button("Write to pi1").click()

@@ -15,6 +15,9 @@ def test_every_page_is_there_and_all_links_and_pictures_work(tmp_path: Path) -> 
     for source in (ROOT / "HARDWARE_SETUP.md", *ROOT.glob("docs/*.md")):
         assert manual / f"{source.relative_to(ROOT)}.html" in pages
     assert "<table>" in pages[manual / "index.html"]
+    roles = pages[manual / "docs/RAFT.md.html"]
+    assert "stateDiagram" not in roles
+    assert 'class="right" title="candidate to leader">votes from a majority</p>' in roles
     assert "class Raft" in pages[manual / "raftpi/raft/raft.py.html"]
     for page, text in pages.items():
         for address in re.findall(r' (?:href|src|srcset)="([^"]*)"', text):

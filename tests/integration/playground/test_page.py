@@ -280,7 +280,10 @@ def test_the_number_of_nodes_can_be_changed_and_all_data_deleted(visit: Visit) -
     page.get_by_role("combobox", name="Nodes").select_option("3")
     expect_healthy(page)
     assert visitor.run("return await keysWith('old')") == ["old"]
-    page.get_by_role("button", name="Start again from nothing").click()
+    page.get_by_role("button", name="Start again from nothing").dblclick()
+    expect(page.get_by_role("group", name="Delete all keys?")).to_be_focused()
+    assert visitor.run("return await keysWith('old')") == ["old"]
+    page.get_by_role("button", name="Yes, delete all").click()
     expect(page.get_by_role("region", name="Try it").get_by_role("progressbar")).to_be_visible()
     expect_healthy(page)
     assert visitor.run("return await keysWith('old')") == []

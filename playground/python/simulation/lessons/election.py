@@ -36,7 +36,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_half_way(run)
     yield (
         "The timer of pi2 expires first. pi2 asks the others whether they would vote for it. "
-        "This is the pre-vote: it changes no term."
+        "This is the pre-vote: it changes no term, and pi2 is only a pre-candidate."
     )
     wait_for_role(run, 2, Role.CANDIDATE)
     yield (
@@ -76,6 +76,7 @@ LESSON = Lesson(
             "pi2 stays the leader."
         ),
     ),
+    explains={"pre-vote": 3},
     difference=(
         "Figure 2 has no pre-vote: a node becomes a candidate at once. raftpi asks first (Raft "
         "thesis §9.6), and its voters refuse while they hear a leader."

@@ -37,9 +37,9 @@ def script(run: LiveRun) -> Iterator[str]:
     run.run_to(run.now_us + 250)
     yield (
         "Each node lists the changes in its log, a row of the grid. Each entry has a number, its "
-        "index. Entry 1 (config) names the nodes. Entry 2 (no-op) is empty, and began the term. An "
-        "entry is committed, and so final, when more than half of the nodes, a majority, have it "
-        "on disk."
+        "index, above its column. The large number in it is its term. Entry 1 (config) names the "
+        "nodes. Entry 2 (no-op) is empty. An entry is committed, and so final, when more than half "
+        "of the nodes, a majority or quorum, have written it to disk with a sync."
     )
     run.run_to(run.now_us + 250)
     run.act("timeout 3")
@@ -68,7 +68,7 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, (3, *VOTERS), 3)
     yield (
         "All follow pi3. Remember: a newer term ends the older one, and a majority of the votes "
-        "makes a leader (Raft paper §5.2)."
+        "makes a leader. These rules are listed in Figure 2 (Raft paper §5.2)."
     )
 
 
@@ -83,6 +83,7 @@ LESSON = Lesson(
         result="The node that you chose becomes the leader of term 4, and all others follow it.",
     ),
     introduced=("nodes", "terms"),
+    explains={"figure-2": 8},
     difference=(
         "This lesson has the elections of Figure 2. On boards pi1 would stay the leader: a node "
         "that hears a leader gives no vote (Raft paper §6)."

@@ -1,7 +1,7 @@
 """What a lesson is, and how it is played."""
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from playground.python.simulation.link import Link
@@ -28,7 +28,8 @@ class Lesson:
     and `run_until`, and yields a caption at each moment that matters. The lesson starts at the
     first caption and ends at the last one. `difference` says where raftpi departs from the paper.
     `introduced` names what each of the first captions explains: the page hides all that comes
-    later (`data-introduced` in page.css).
+    later (`data-introduced` in page.css). `explains` has the words that the page hides until a
+    caption of this lesson has explained them, each with the number of that caption, from 1.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Lesson:
     task: Task
     difference: str = ""
     introduced: tuple[str, ...] = ()
+    explains: dict[str, int] = field(default_factory=dict)
 
 
 class PlayedLesson(NamedTuple):

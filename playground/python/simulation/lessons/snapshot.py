@@ -77,6 +77,7 @@ LESSON = Lesson(
         actions="No node has a snapshot yet. Start pi3, and press Play.",
         result="pi3 gets the entries 3 to 5 from the log of pi1. No snapshot is sent.",
     ),
+    explains={"snapshot": 1},
     difference=(
         "In the paper, a node deletes all entries that its snapshot covers, as here. On boards, "
         "raftpi keeps the last ones for followers that lag a little."

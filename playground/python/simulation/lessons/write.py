@@ -40,8 +40,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait(run, lambda: all(state(run, node).durability.durable_index == 3 for node in FOLLOWERS))
     yield (
         "The followers have entry 3 on disk, so they answer. pi1 does not know it yet: its match "
-        "index for each of them, the last entry that it knows to be there, is still 2. The client "
-        "waits."
+        "index for each of them, the last entry that it knows to be there, is still 2. The grid "
+        "also shows the next index, the first entry to send. The client waits."
     )
     wait_for_commit(run, [1], 3)
     yield (
@@ -63,14 +63,15 @@ LESSON = Lesson(
     script=script,
     task=Task(
         actions=(
-            "Kill two followers, write to pi1, and press Play. When that write is committed, kill "
-            "a third follower, and write to pi1 again."
+            "Kill two followers, write to pi1, and press Play. When that write is committed, "
+            "press Pause. Kill a third follower, write to pi1 again, and press Play."
         ),
         result=(
             "The first write is committed as entry 4, because 3 of 5 nodes are a majority. The "
-            "second write is not committed, and pi1 stops leading."
+            "second write becomes entry 5, but is not committed, and pi1 stops leading."
         ),
     ),
+    explains={"match": 4},
     difference=(
         "In the paper, a heartbeat is an empty AppendEntries. In raftpi it is a message of its "
         "own, and the leader sends before its own disk has the entry (Raft thesis §10.2.1). In "

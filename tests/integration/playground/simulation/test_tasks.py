@@ -63,6 +63,11 @@ class Pupil:
         self.reads("press Play")
         self._is_playing = True
 
+    def pauses(self, click_us):
+        self.reads("press Pause")
+        self._wait(click_us)
+        self._is_playing = False
+
     def waits(self, words, condition):
         self.reads(words)
         assert self._is_playing
@@ -119,13 +124,18 @@ def test_write(killed, click_us):
     pupil.acts("write to pi1", "write 1 x 2")
     pupil.plays()
     pupil.waits("When that write is committed", Moment.answers)
-    pupil.acts("kill a third follower", f"kill {killed[2]}", click_us=click_us)
-    pupil.acts("write to pi1 again", "write 1 x 3", click_us=click_us)
+    pupil.pauses(click_us)
+    pupil.acts("kill a third follower", f"kill {killed[2]}")
+    pupil.acts("write to pi1 again", "write 1 x 3")
+    pupil.plays()
     pupil.reads("The first write is committed as entry 4, because 3 of 5 nodes are a majority")
-    seen = pupil.watches("The second write is not committed, and pi1 stops leading")
+    seen = pupil.watches(
+        "The second write becomes entry 5, but is not committed, and pi1 stops leading"
+    )
+    assert seen.log(1)[4:] == [(2, "x=3")]
     with_three, with_two = seen.answers()
     assert with_three.endswith("x=2 is committed at index 4")
-    assert re.search("x=3 (is refused|may be committed or not)", with_two)
+    assert "x=3 may be committed or not" in with_two
     assert max(seen.each("commit_index").values()) == 4
     assert seen.leaders() == {}
 
