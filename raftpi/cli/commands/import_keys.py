@@ -32,7 +32,6 @@ from raftpi.cli.output import (
     repeatable,
     shown,
 )
-from raftpi.command import Delete, Put
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
 from raftpi.formats.json_entries import json_text
 from raftpi.recovery.backup_file import KeyFile
@@ -216,7 +215,7 @@ def write_differences(
         check_sizes(target, wanted)
         if wanted.values:
             try_largest_value(target.client, wanted)
-        _write_in_batches(KeyWriter(target.client), changes)
+        _write_in_batches(KeyWriter(target, wanted.values), changes)
     _print_result(arguments, changes, damage)
 
 
@@ -230,14 +229,10 @@ def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> Non
 
 
 def _write_in_batches(writer: KeyWriter, changes: Changes) -> None:
-    def puts(keys: list[bytes]) -> Iterator[Put]:
-        return (Put(key=key, value=changes.wanted.values[key]) for key in keys)
-
     try:
-        writer.write(puts(changes.lasting))
-        if changes.expiring:
-            writer.write_expiring((ttl_ms, puts(keys)) for ttl_ms, keys in changes.expiring)
-        writer.write(map(Delete, changes.deleted))
+        writer.write_lasting(changes.lasting)
+        writer.write_expiring(changes.expiring)
+        writer.delete(changes.deleted)
     except RaftpiError as error:
         advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"
         print_note(f"{writer.done_count} of {changes.count} are done{advice}")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.expired_keys import UnexpiredKeys
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes, FoundKeys, WantedKeys
+from raftpi.cli.key_import.writer import ExpiringKeys
 from raftpi.cli.node_read import read_keys
 from raftpi.cli.output import shown
 from raftpi.command import Delete, Put
@@ -46,7 +47,7 @@ def find_changes(
         and (key not in found.same or (tells_lasting and key in found.leases))
     ]
     expiring = [
-        (left_ms, keys)
+        ExpiringKeys(left_ms, keys)
         for (_, left_ms), keys in wanted.groups.items()
         if times is None or not _is_kept(target.client, wanted, found, times, keys, left_ms)
     ]

@@ -4,7 +4,7 @@ from contextlib import ExitStack
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from raftpi.cli.connection import connect
+from raftpi.cli.connection import TIMEOUT_S, connect, find
 from raftpi.cli.node_read import statuses_with_data
 from raftpi.formats.json_input import MAX_VALUE_BYTES
 from raftpi.status import NodeStatus
@@ -12,7 +12,7 @@ from raftpi.status import NodeStatus
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from raftpi.client import Client
+    from raftpi.client import AsyncClient, Client
 
 
 class TargetCluster(ExitStack):
@@ -29,6 +29,13 @@ class TargetCluster(ExitStack):
     def client(self) -> "Client":
         """The client, which is closed at the end of the `with` block."""
         return self.enter_context(connect(self.arguments))
+
+    def open_async_client(self) -> "AsyncClient":
+        """Return a second client, for many calls at once. The caller closes it."""
+        from raftpi.client import AsyncClient
+
+        cluster, timeout_s = find(self.arguments), self.arguments.timeout or TIMEOUT_S
+        return AsyncClient(cluster.endpoints, timeout_s, key=cluster.key or None)
 
     @cached_property
     def statuses(self) -> list[NodeStatus]:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from raftpi.cli.key_diff import KeyDifference
 from raftpi.cli.key_import.spooled_values import SpooledValues
 from raftpi.cli.key_import.target import TargetCluster
+from raftpi.cli.key_import.writer import ExpiringKeys
 from raftpi.cli.output import shown
 from raftpi.command import Item
 from raftpi.coordination import TRANSACTION_COUNT, KeyChange, LeasedKey
@@ -143,14 +144,14 @@ class Changes:
     """What makes the keys that were `found` equal to the `wanted` ones.
 
     - `lasting`: the keys to write without a TTL
-    - `expiring`: the groups of keys to write with one lease each, after its TTL in milliseconds
+    - `expiring`: the groups of keys to write with one lease each
     - `deleted`: the keys to delete. `spared` would be among them, but were written with a lease
     """
 
     wanted: WantedKeys
     found: FoundKeys
     lasting: list[bytes]
-    expiring: list[tuple[int, list[bytes]]]
+    expiring: list[ExpiringKeys]
     deleted: list[bytes]
     spared: list[bytes]
 

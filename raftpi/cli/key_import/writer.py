@@ -1,91 +1,116 @@
 """Writes any number of keys into a running cluster, in as few transactions as it allows."""
 
-from collections import deque
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
+from raftpi.cli.key_import.target import TargetCluster
 from raftpi.command import Delete, Put
 from raftpi.coordination import TRANSACTION_COUNT, Changed, Transaction
 from raftpi.errors import Refused
 
-if TYPE_CHECKING:
-    from concurrent.futures import Future
-
-    from raftpi.client import Client
-
 # The largest transaction that is written. A cluster may allow less.
 BATCH_BYTES = 128 * 1024
-# Each TTL needs a transaction of its own. Those that are under way together share a sync.
-CONCURRENT_COUNT = 16
+# Each TTL needs a transaction of its own, so this many are sent at once, and share a sync. Only
+# small ones are: on Wi-Fi, all of them must arrive within the timeout.
+CONCURRENT_COUNT = 64
+SMALL_BYTES = 8 * 1024
 
 Batch = list[Put | Delete]
 
 
+class ExpiringKeys(NamedTuple):
+    """Keys that expire together, after this time."""
+
+    ttl_ms: int
+    keys: list[bytes]
+
+
 class KeyWriter:
-    """Writes and deletes keys. Its methods raise the exceptions of `Client.submit`."""
+    """Writes and deletes keys. Its methods raise the exceptions of `Client.submit`.
 
-    def __init__(self, client: "Client") -> None:
-        self._client = client
+    `done_count` is the number of keys that are known to be written or deleted.
+    """
+
+    def __init__(self, target: TargetCluster, values: Mapping[bytes, bytes]) -> None:
+        """`values` has those of all keys that will be written."""
+        self.done_count = 0
+        self._target, self._values = target, values
         self._limit_count = TRANSACTION_COUNT
-        self._done_counts: list[int] = []  # a list, to which threads can append
 
-    @property
-    def done_count(self) -> int:
-        """How many operations are known to be done."""
-        return sum(self._done_counts)
+    def write_lasting(self, keys: Iterable[bytes]) -> None:
+        """Write keys without a TTL."""
+        self._run_all(self._puts(keys), ttl_ms=0)
 
-    def write(self, operations: Iterable[Put | Delete]) -> None:
-        """Run the operations in their order. The keys that they write do not expire."""
-        for batch in self._batches(operations):
-            self._run(batch, ttl_ms=0, lease=0)
+    def write_expiring(self, groups: Sequence[ExpiringKeys]) -> None:
+        """Write keys with a TTL. Each group gets one lease."""
+        if len(groups) > CONCURRENT_COUNT:
+            import asyncio  # it would add a tenth to the memory of all other imports
 
-    def write_expiring(self, groups: Iterable[tuple[int, Iterable[Put]]]) -> None:
-        """Write groups of keys, each with its TTL in milliseconds. A group gets one lease."""
-        # Only this needs threads, and their module takes long to import.
-        from concurrent.futures import ThreadPoolExecutor
+            groups = asyncio.run(self._write_small(groups))
+        for group in groups:
+            self._run_all(self._puts(group.keys), ttl_ms=group.ttl_ms)
 
-        running: deque[Future[int]] = deque()
-        with ThreadPoolExecutor(CONCURRENT_COUNT) as threads:
-            for ttl_ms, puts in groups:
-                lease = 0
-                for number, batch in enumerate(self._batches(puts)):
-                    if number:  # the group's batch before this one says which lease it has
-                        lease = running.pop().result()
-                    elif len(running) == CONCURRENT_COUNT:
-                        running.popleft().result()
-                    running.append(threads.submit(self._run, batch, ttl_ms=ttl_ms, lease=lease))
-            for future in running:
-                future.result()
+    def delete(self, keys: Iterable[bytes]) -> None:
+        """Delete keys."""
+        self._run_all(map(Delete, keys), ttl_ms=0)
 
-    def _batches(self, operations: Iterable[Put | Delete]) -> Iterator[Batch]:
+    def _puts(self, keys: Iterable[bytes]) -> Iterator[Put]:
+        return (Put(key=key, value=self._values[key]) for key in keys)
+
+    async def _write_small(self, groups: Iterable[ExpiringKeys]) -> list[ExpiringKeys]:
+        """Write small groups concurrently. Return the others, and those that were refused."""
+        import asyncio
+
+        waiting = iter(groups)
+        left: list[ExpiringKeys] = []
+
+        async def write_in_turn() -> None:
+            for group in waiting:
+                if sum(map(_size_bytes, self._puts(group.keys))) > SMALL_BYTES:
+                    left.append(group)
+                    continue
+                puts = tuple(self._puts(group.keys))
+                try:
+                    await client.submit_command(Transaction(operations=puts, ttl_ms=group.ttl_ms))
+                except Refused:
+                    left.append(group)
+                    return
+                self.done_count += len(puts)
+
+        async with self._target.open_async_client() as client:
+            await asyncio.gather(*(write_in_turn() for _ in range(CONCURRENT_COUNT)))
+        return [*left, *waiting]
+
+    def _run_all(self, operations: Iterable[Put | Delete], *, ttl_ms: int) -> None:
+        """Run operations in their order. With `ttl_ms`, the keys that they write share a lease."""
         batch: Batch = []
-        batch_bytes = 0
+        batch_bytes = lease = 0
         for operation in operations:
-            value_bytes = len(operation.value) if isinstance(operation, Put) else 0
-            size_bytes = len(operation.key) + value_bytes
+            size_bytes = _size_bytes(operation)
             is_full = len(batch) >= self._limit_count or batch_bytes + size_bytes > BATCH_BYTES
             if batch and is_full:
-                yield batch
+                lease = self._run(batch, ttl_ms=ttl_ms, lease=lease)
                 batch, batch_bytes = [], 0
             batch.append(operation)
             batch_bytes += size_bytes
         if batch:
-            yield batch
+            self._run(batch, ttl_ms=ttl_ms, lease=lease)
 
     def _run(self, batch: Batch, *, ttl_ms: int, lease: int) -> int:
         """Run a batch. With `ttl_ms`, its keys get `lease`, or a new lease if that is 0 or over.
 
         Return the lease that they have got, or 0.
         """
+        client = self._target.client
         if len(batch) == 1 and not ttl_ms:
-            self._client.submit(batch[0])
-            self._done_counts.append(1)
+            client.submit(batch[0])
+            self.done_count += 1
             return 0
         transaction = Transaction(
             operations=tuple(batch), lease=lease, ttl_ms=0 if lease else ttl_ms
         )
         try:
-            result = self._client.submit_command(transaction)
+            result = client.submit_command(transaction)
         except Refused:
             if len(batch) == 1:
                 raise
@@ -96,5 +121,9 @@ class KeyWriter:
             return self._run(batch[half:], ttl_ms=ttl_ms, lease=lease)
         if not isinstance(result, Changed):
             return self._run(batch, ttl_ms=ttl_ms, lease=0)
-        self._done_counts.append(len(batch))
+        self.done_count += len(batch)
         return (lease or result.revision) if ttl_ms else 0
+
+
+def _size_bytes(operation: Put | Delete) -> int:
+    return len(operation.key) + (len(operation.value) if isinstance(operation, Put) else 0)

@@ -238,7 +238,8 @@ def test_a_dry_run_of_a_backup_says_what_has_changed_since(run, client):
 
 
 @pytest.mark.parametrize("save", ["export", "export --stale", "backup -"])
-def test_keys_that_shared_a_ttl_share_it_again(run, client, save):
+def test_keys_that_shared_a_ttl_share_it_again(run, client, monkeypatch, save):
+    monkeypatch.setattr("raftpi.cli.key_import.writer.CONCURRENT_COUNT", 4)
     for hour in range(20):
         client.transaction([Put(f"{room}/{hour}", "21") for room in "ab"], ttl_s=(hour + 1) * DAY_S)
     # More than the command writes in one transaction.
@@ -255,6 +256,22 @@ def test_keys_that_shared_a_ttl_share_it_again(run, client, save):
     client.put("a/2", "21", ttl_s=99 * DAY_S)
     assert run("import keys")[:2] == (0, "4 keys written\n")
     assert (values(client), sharing(client)) == before
+
+
+def test_a_store_that_becomes_full_says_how_many_keys_are_done(make_cluster, tmp_path, capsys):
+    small = make_cluster(1)
+    with Path(small.node(1).config).open("a", encoding="utf-8") as config:
+        config.write("\n[store]\nlimit_bytes = 200000\n")
+    small.start()
+    lines = ({"key": f"k{n}", "value": "", "lease": n, "left_ms": 10**8} for n in range(1, 1001))
+    (tmp_path / "keys").write_text("\n".join(map(json.dumps, lines)))
+    code = main(
+        ["import", str(tmp_path / "keys"), "--dir", str(small.directory), "--timeout", "30"]
+    )
+    with Client(small.endpoints(), timeout_s=30) as client:
+        count = len(client.list())
+    assert (code, 200 < count < 1000) == (1, True)
+    assert f"raftpi: {count} of 1000 are done; run this again" in capsys.readouterr().err
 
 
 def test_an_export_replaces_a_ttl_that_would_end_too_early(run, client):

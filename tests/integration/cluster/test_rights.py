@@ -1,6 +1,7 @@
 """Real daemons, and client keys with rights."""
 
 import asyncio
+import json
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -295,6 +296,15 @@ def test_import_and_restore_need_only_the_right_to_write_their_keys(
         anna.put("sb/new", "1")
         said = run("write", "restore", backup, "--delete", "--prefix", "sa/", "--prefix", "sb/")
         assert said == (0, "0 keys written, 1 deleted")
+        (tmp_path / "site").mkdir()
+        (tmp_path / "site/1").write_text("new")
+        words = ("import", str(tmp_path / "site"), "--delete", "--prefix")
+        assert run("read", *words, "sc/", "--dry-run") == (0, "would write 1 key")
+        assert "no right to write 'sc/1'" in run("read", *words, "sc/")[1]
+        assert (run("write", *words, "sa/")[0], anna.get("sa/1").text) == (0, "new")
+        anna.put("sb/code", "1234", ttl_s=3600)
+        wait_until(lambda: anna.ttl("sb/code").left_s < 3599, "a second of the TTL is over")
+        assert 0 < json.loads(run("write", "export", "sb/code")[1])["left_ms"] <= 3_599_000
 
 
 @pytest.mark.slow

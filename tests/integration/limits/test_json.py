@@ -14,14 +14,17 @@ from raftpi.formats.json_input import (
     MAX_DOCUMENT_PART_COUNT,
     MAX_JSON_BYTES,
     MAX_PART_COUNT,
+    MAX_WRITTEN_PART_COUNT,
     read_object,
 )
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.key_documents import ImportOptions
 
 TABLE = {
     "any JSON": f"{MAX_DEPTH} levels; {MAX_DIGITS} digits",
     "a line or document in a JSON file": (
-        f"{MAX_DOCUMENT_BYTES >> 20} MiB; {ESCAPED_BYTES} times; {MAX_DOCUMENT_PART_COUNT:,} parts"
+        f"{MAX_DOCUMENT_BYTES >> 20} MiB; {ESCAPED_BYTES} times; "
+        f"{MAX_DOCUMENT_PART_COUNT:,} parts ({MAX_WRITTEN_PART_COUNT:,} with"
     ),
     "JSON of a transaction or an HTTP request": f"{MAX_PART_COUNT:,} parts",
 }
@@ -43,6 +46,15 @@ def test_json_beyond_a_limit_is_refused(value, allowed_count, cause):
     assert list(read(value(allowed_count))) == ["a"]
     with pytest.raises(UsageError, match=f"more than {allowed_count} {cause}"):
         read(value(allowed_count + 1))
+
+
+@pytest.mark.parametrize(
+    ("is_object", "count"), [(False, MAX_DOCUMENT_PART_COUNT), (True, MAX_WRITTEN_PART_COUNT)]
+)
+def test_a_file_with_too_many_parts_is_refused_before_it_is_parsed(is_object, count):
+    file, options = BytesIO(b"no JSON" + b"," * (count + 1)), ImportOptions(is_object=is_object)
+    with pytest.raises(UsageError, match=f"line 1: .* has more than {count} parts"):
+        list(KeyFile(file, "FILE", options=options).items())
 
 
 def test_too_large_a_transaction_is_refused():
