@@ -190,7 +190,8 @@ async def _submit_command(request: Request, command: ClientCommand) -> ExtendedR
         result = await client_of(request).submit_command(command)
     except LeaseLost:
         return NoLease()
-    if isinstance(result, Changed | LockRequested):
+    has_index = not (isinstance(command, Transaction) and command.is_only_grant)
+    if has_index and isinstance(result, Changed | LockRequested):
         leader = gateway_of(request).feed.leader()
         note_write(result.revision, leader.voter_count if leader else 1)
     return result
