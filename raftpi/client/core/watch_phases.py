@@ -1,7 +1,7 @@
 """The phases of a watch, as a table. Only `watch_state.py` sends the events.
 
 A watch is usually FOLLOWING. If no node with a majority answers, it goes through STALE and
-CATCHING_UP, and then follows again. If the changes that it has missed are gone from the history, it
+CATCHING_UP, and then follows again. If the changes that it has missed are gone from the buffers, it
 needs the whole state instead. Which node serves the watch is no part of its phase.
 
 The table lists exactly the events that can occur in each phase. Any other event is a bug. A call
@@ -17,7 +17,7 @@ class PhaseEvent(Enum):
     SEE_MAJORITY = auto()  # the creator of the watch has just made a linearizable read
     SEE_NO_CHANGES = auto()  # a node has answered that there are none up to a revision
     GIVE_CHANGES = auto()  # events have the next changes
-    LOSE_HISTORY = auto()  # no node knows the next changes, or the program does not want them
+    LOSE_CHANGES = auto()  # no node knows the next changes, or the program does not want them
     GIVE_STATE = auto()  # an event with `is_reset` has the current state
     LOSE_MAJORITY = auto()  # an event with `is_stale` says so
     CATCH_UP = auto()  # an event without changes says that none is missing any more
@@ -43,51 +43,51 @@ class Phase(Enum):
         return following
 
 
-# LOSE_HISTORY is in every row, because the client may change its cluster at any time.
+# LOSE_CHANGES is in every row, because the client may change its cluster at any time.
 TRANSITIONS = {
     Phase.BEGINNING: {
         PhaseEvent.SEE_NO_CHANGES: Phase.FOLLOWING,
         PhaseEvent.GIVE_CHANGES: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.BEGINNING_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.BEGINNING_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.BEGINNING_NEEDS_STATE: {
         PhaseEvent.SEE_MAJORITY: Phase.NEEDS_STATE,
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.BEGINNING_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.BEGINNING_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
     Phase.FOLLOWING: {
         PhaseEvent.SEE_NO_CHANGES: Phase.FOLLOWING,
         PhaseEvent.GIVE_CHANGES: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
     Phase.STALE: {
         PhaseEvent.SEE_NO_CHANGES: Phase.STALE,
         PhaseEvent.GIVE_CHANGES: Phase.CATCHING_UP,
         PhaseEvent.CATCH_UP: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.STALE_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.STALE_NEEDS_STATE,
     },
     Phase.STALE_NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.STALE_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.STALE_NEEDS_STATE,
     },
     Phase.CATCHING_UP: {
         PhaseEvent.SEE_NO_CHANGES: Phase.CATCHING_UP,
         PhaseEvent.GIVE_CHANGES: Phase.CATCHING_UP,
         PhaseEvent.CATCH_UP: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.CATCHING_UP_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.CATCHING_UP_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE,
     },
     Phase.CATCHING_UP_NEEDS_STATE: {
         PhaseEvent.GIVE_STATE: Phase.FOLLOWING,
-        PhaseEvent.LOSE_HISTORY: Phase.CATCHING_UP_NEEDS_STATE,
+        PhaseEvent.LOSE_CHANGES: Phase.CATCHING_UP_NEEDS_STATE,
         PhaseEvent.LOSE_MAJORITY: Phase.STALE_NEEDS_STATE,
     },
 }

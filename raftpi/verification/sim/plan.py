@@ -7,8 +7,8 @@ options for them.
 from dataclasses import dataclass, replace
 
 from raftpi.errors import UsageError
-from raftpi.kv.history import HISTORY_COUNT
 from raftpi.kv.validation import MachineSettings
+from raftpi.kv.watch_buffer import BUFFER_COUNT
 from raftpi.node.budget import TURN_COST
 from raftpi.raft.configuration import PROFILES, Timing, profile_name
 from raftpi.raft.state import Limits
@@ -104,7 +104,7 @@ class SimulationPlan:
     has at least one value for each board. `combination_count` is the number of faults that are
     planned for rare states. `disabled` are the kinds of faults that the user has excluded. With
     `coordination`, the clients use watches, leases, locks and transactions. `data_limit_bytes` and
-    `history_count`: see `SimulationContext`. With `recovery_count`, an operator replaces the
+    `buffer_count`: see `SimulationContext`. With `recovery_count`, an operator replaces the
     cluster so many times, from a backup or from a data directory. `turn_cost`: see `Budget`.
     With `compare`, the run checks the comparison of replicas.
     """
@@ -132,7 +132,7 @@ class SimulationPlan:
     disabled: tuple[str, ...] = ()
     coordination: CoordinationWorkload | None = None
     data_limit_bytes: int = 0
-    history_count: int | None = None
+    buffer_count: int | None = None
     recovery_count: int = 0
     progress: ProgressPlan | None = None
     turn_cost: int = TURN_COST
@@ -212,7 +212,7 @@ class SimulationPlan:
             lines.append(self.coordination.line())
             lines.append(
                 f"limits: {self.data_limit_bytes or 'no limit of'} bytes of data, "
-                f"{self.history_count or HISTORY_COUNT} changes in the history"
+                f"{self.buffer_count or BUFFER_COUNT} changes in the watch buffer"
             )
         if self.recovery_count:
             lines.append(f"an operator makes a new cluster {self.recovery_count} times")
@@ -273,7 +273,7 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
         combination_count=min(plan.combination_count, rng.pick((0, 0, 2))),
         drift_ppm=rng.pick((0, MAX_DRIFT_PPM, MAX_DRIFT_PPM)),
         data_limit_bytes=rng.pick((0, 10_000, 20_000)),
-        history_count=(history_count := rng.pick((None, 1, 4, 30))),
+        buffer_count=(buffer_count := rng.pick((None, 1, 4, 30))),
         coordination=CoordinationWorkload(
             writers=rng.between(1, 2),
             watchers=rng.between(1, 3),
@@ -286,7 +286,7 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
             patience_us=int(ttl_us * rng.pick((0.5, 5.0, 5.0))),
             fault_us=int(ttl_us * rng.pick((0.3, 1.0))),
             drift_ppm=MAX_DRIFT_PPM,
-            has_short_history=history_count is not None,
+            has_short_buffer=buffer_count is not None,
         ),
     )
 

@@ -13,7 +13,7 @@ import pytest
 
 from raftpi.client import Client, Lock
 from raftpi.errors import Unavailable
-from raftpi.kv.history import HISTORY_BYTES
+from raftpi.kv.watch_buffer import BUFFER_BYTES
 from raftpi.local_cluster.cluster import (
     STOP_LIMIT_S,
     LocalCluster,
@@ -143,7 +143,7 @@ def wait_until_pi1_has_a_leader(cluster: LocalCluster) -> None:
 @pytest.fixture
 def cluster(make_cluster: Callable[..., LocalCluster]) -> LocalCluster:
     cluster = make_cluster(3, chaos=True, timing="wifi", web=True)
-    add_settings(cluster, f"[storage]\nsnapshot_log_bytes = {HISTORY_BYTES * 5 // 4}\n")
+    add_settings(cluster, f"[storage]\nsnapshot_log_bytes = {BUFFER_BYTES * 5 // 4}\n")
     cluster.start(LIMIT_S)
     return cluster
 

@@ -9,7 +9,7 @@ import pytest
 from raftpi.client import Delete, Put
 from raftpi.coordination import Transaction
 from raftpi.errors import Refused
-from raftpi.kv import history, store
+from raftpi.kv import store, watch_buffer
 from raftpi.transport.client_protocol import QueryRequest, SuccessReply, WatchRequest
 from tests.support.fake_node import HANG_UP
 
@@ -17,7 +17,7 @@ from tests.support.fake_node import HANG_UP
 @pytest.fixture(autouse=True)
 def _short_pages(monkeypatch):
     monkeypatch.setattr(store, "ANSWER_ITEMS", 4)
-    monkeypatch.setattr(history, "ANSWER_ITEMS", 4)
+    monkeypatch.setattr(watch_buffer, "ANSWER_ITEMS", 4)
 
 
 def rows_of(cluster):
@@ -84,7 +84,7 @@ def test_without_writes_no_changes_are_read(cluster, client, key_count, read_cou
 
 @pytest.mark.parametrize("flood_count", [1, 100])
 def test_writes_that_outrun_the_history(cluster, client, monkeypatch, flood_count):
-    monkeypatch.setattr(history, "HISTORY_BYTES", 100)
+    monkeypatch.setattr(watch_buffer, "BUFFER_BYTES", 100)
     cluster.fill(10)
     numbers = count()
 

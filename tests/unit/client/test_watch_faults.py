@@ -18,7 +18,7 @@ from raftpi.client.core.watch_state import WatchState
 from raftpi.command import Put, Stamp, pack_command, unpack_command
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import Refused, Timeout, Unavailable
-from raftpi.kv import history, state_machine
+from raftpi.kv import state_machine, watch_buffer
 from raftpi.raft.log import EntryKind
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -27,7 +27,7 @@ from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 from tests.support.soak import soak_size
 
 SECOND_US = 1_000_000
-HISTORY_COUNT = 8
+BUFFER_COUNT = 8
 KEY_COUNT = 3
 ROUND_COUNT = 12
 SHORT_US = 20_000
@@ -54,7 +54,7 @@ class Site:
             self.rng.new_id(),
             keep_sent=False,
             feature_level=FEATURE_LEVEL,
-            history_count=HISTORY_COUNT,
+            buffer_count=BUFFER_COUNT,
             scheduler=scheduler,
         )
         self.name = b"cluster %d" % len(self.puts)
@@ -77,7 +77,7 @@ class Site:
             self.cluster.submit(leader, pack_command(Stamp(1, sequence, 1, 0), put), None)
 
     def overflow_history(self):
-        self.write(2 * HISTORY_COUNT)
+        self.write(2 * BUFFER_COUNT)
 
     def wipe(self):
         for node_id in self.cluster.boards:
@@ -269,7 +269,7 @@ def run(seed):
 @pytest.fixture
 def pairs(monkeypatch):
     """Count the events of each phase. Answers are short, so that each phase has many steps."""
-    monkeypatch.setattr(history, "ANSWER_ITEMS", 1)
+    monkeypatch.setattr(watch_buffer, "ANSWER_ITEMS", 1)
     monkeypatch.setattr(state_machine, "ANSWER_ITEMS", 2)
     monkeypatch.setattr(watch_calls, "STALE_AFTER_US", SHORT_US)
     counts, after = Counter(), Phase.after

@@ -13,7 +13,7 @@ import pytest
 from bench.turns.cluster import NODE_IDS, Cluster
 from bench.turns.work import Work
 from raftpi.daemon import arrivals
-from raftpi.kv import history
+from raftpi.kv import watch_buffer
 from raftpi.node import budget
 from raftpi.raft.log import size_bytes
 from raftpi.raft.state import Limits
@@ -56,7 +56,7 @@ KINDS = [
 @pytest.fixture(autouse=True)
 def small_turns(monkeypatch):
     monkeypatch.setattr(budget, "TURN_COST", budget.TURN_COST // 10)
-    monkeypatch.setattr(history, "SEARCH_COST", history.SEARCH_COST // 10)
+    monkeypatch.setattr(watch_buffer, "SEARCH_COST", watch_buffer.SEARCH_COST // 10)
     monkeypatch.setattr(arrivals, "PIECE_BYTES", arrivals.PIECE_BYTES // 10)
     monkeypatch.setattr("raftpi.node.snapshots.CHUNK_BYTES", 8192)
     monkeypatch.setattr("raftpi.daemon.node_setup.Limits", partial(Limits, append_bytes=8192))

@@ -38,7 +38,7 @@ def long_history() -> int:
     return crc ^ machine.digest()
 
 
-DIGEST_OF_THE_LONG_HISTORY = 496472496
+DIGEST_OF_THE_LONG_BUFFER = 496472496
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_the_state_does_not_depend_on_hash_seed_or_decoder(
         text=True,
         env={**os.environ, **setting},
     )
-    assert int(done.stdout) == DIGEST_OF_THE_LONG_HISTORY
+    assert int(done.stdout) == DIGEST_OF_THE_LONG_BUFFER
 
 
 @pytest.mark.parametrize(

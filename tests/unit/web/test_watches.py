@@ -18,7 +18,7 @@ from raftpi.client import AsyncClient
 from raftpi.command import Delete, Put
 from raftpi.coordination import ExpireLeases, Lock, Transaction, Watch
 from raftpi.errors import RaftpiError, Refused
-from raftpi.kv.history import HISTORY_COUNT
+from raftpi.kv.watch_buffer import BUFFER_COUNT
 from raftpi.transport.client_protocol import QueryRequest, StateRequest
 from raftpi.web import live_data, watches
 from raftpi.web.application import end_streams, make_application
@@ -85,7 +85,7 @@ def run(cluster: FakeCluster, scenario: Callable[[Starlette, FakeClient], Awaita
 
 def forget_history(client: FakeClient) -> None:
     """Write more often than a node remembers."""
-    for _ in range(HISTORY_COUNT + 1):
+    for _ in range(BUFFER_COUNT + 1):
         client.write(Put(key=b"other", value=b""))
 
 

@@ -19,7 +19,7 @@ from raftpi.coordination import (
     pack_watched,
     unpack_state_page,
 )
-from raftpi.kv import history
+from raftpi.kv import watch_buffer
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.store import ANSWER_BYTES, ANSWER_ITEMS
 from tests.unit.kv.extended import Driver
@@ -106,12 +106,12 @@ def test_a_repeated_put_is_no_change() -> None:
 
 def test_the_oldest_changes_are_forgotten() -> None:
     driver = Driver()
-    for _ in range(history.HISTORY_COUNT + 5):
+    for _ in range(watch_buffer.BUFFER_COUNT + 5):
         driver.plain(Put(key=b"k", value=b"v"))
     assert driver.changes(1) == Watched(revision=driver.index, is_reset=True)
-    begin = driver.machine._history.begin
+    begin = driver.machine._watch_buffer.begin
     assert driver.changes(begin - 1) == Watched(revision=driver.index, is_reset=True)
-    assert driver.index - begin > history.HISTORY_COUNT // 2
+    assert driver.index - begin > watch_buffer.BUFFER_COUNT // 2
     watched = driver.changes(begin)
     assert watched is not None
     assert watched.keys[0].revision == begin + 1

@@ -1,6 +1,6 @@
 """The latest changes of keys and locks, for watches. They are in memory only.
 
-The history begins where the machine was made: with an empty state, or from a snapshot.
+The buffer begins where the machine was made: with an empty state, or from a snapshot.
 """
 
 from bisect import bisect_right
@@ -13,10 +13,10 @@ from raftpi.coordination import KeyChange, LeasedKey, LockState, Watch, Watched
 from raftpi.kv.store import ANSWER_BYTES, ANSWER_ITEMS, ITEM_OVERHEAD_BYTES
 from raftpi.kv.validation import PUT_KEY, PUT_VALUE, parse_puts
 
-# The limits of the history. The step that was added last is always in it.
-HISTORY_COUNT = 10_000
-HISTORY_BYTES = 4 * 1024 * 1024
-# How many steps one write may make the history forget, since that takes time.
+# The limits of the buffer. The step that was added last is always in it.
+BUFFER_COUNT = 10_000
+BUFFER_BYTES = 4 * 1024 * 1024
+# How many steps one write may make the buffer forget, since that takes time.
 FORGOTTEN_COUNT = 1_000
 # The most that is sent of one revision. After a larger one, a watch reads the state anew.
 REVISION_BYTES = 32 * 1024 * 1024
@@ -43,7 +43,7 @@ class _Changes(NamedTuple):
     ttl_ms: int = 0
 
 
-class History:
+class WatchBuffer:
     """The changes after the revision `begin`, complete up to the last applied command.
 
     A step has the changes of one or several consecutive commands: its last revision, its size in
@@ -67,10 +67,10 @@ class History:
     )
 
     def __init__(self, begin: int, limit_count: int | None = None) -> None:
-        """Keep at most `limit_count` changes, by default HISTORY_COUNT."""
+        """Keep at most `limit_count` changes, by default BUFFER_COUNT."""
         self.begin = begin
         self.cost = 0
-        self._limit_count = limit_count or HISTORY_COUNT
+        self._limit_count = limit_count or BUFFER_COUNT
         self._steps: deque[tuple[int, int, _Changes | Sequence[bytes]]] = deque()
         self._decoded: dict[int, _Changes] = {}
         self._joined_keys: dict[int, bytes] = {}
@@ -84,7 +84,7 @@ class History:
         self._steps.append((last_revision, size_bytes, puts))
         self._size_bytes += size_bytes
         self._count += len(puts)
-        if self._count > self._limit_count or self._size_bytes > HISTORY_BYTES:
+        if self._count > self._limit_count or self._size_bytes > BUFFER_BYTES:
             self._forget_oldest()
 
     def add(
@@ -103,13 +103,13 @@ class History:
         self._steps.append((last_revision, size_bytes, changes))
         self._size_bytes += size_bytes
         self._count += len(keys) + len(locks)
-        if self._count > self._limit_count or self._size_bytes > HISTORY_BYTES:
+        if self._count > self._limit_count or self._size_bytes > BUFFER_BYTES:
             self._forget_oldest()
 
     def changes_since(self, watch: Watch, applied_index: int) -> Watched | None:
         """Return the wanted changes, as many as fit into one answer, or None if there are none.
 
-        A revision is never divided. Only the first steps of a long history are searched, so the
+        A revision is never divided. Only the first steps of a long buffer are searched, so the
         result may be without changes. `cost` grows by the work.
         """
         if watch.after < self.begin:
@@ -166,11 +166,11 @@ class History:
             self._taken_revision = self._steps[-1][0]
 
     def _forget_oldest(self) -> None:
-        """Forget so much that the history does not reach its limits again with the next write."""
+        """Forget so much that the buffer does not reach its limits again with the next write."""
         steps = self._steps
         kept_count = max(1, len(steps) - FORGOTTEN_COUNT)
         while len(steps) > kept_count and (
-            self._count > self._limit_count * 3 // 4 or self._size_bytes > HISTORY_BYTES * 3 // 4
+            self._count > self._limit_count * 3 // 4 or self._size_bytes > BUFFER_BYTES * 3 // 4
         ):
             self.begin, size_bytes, changes = steps.popleft()
             self._size_bytes -= size_bytes
