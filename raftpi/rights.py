@@ -15,6 +15,7 @@ from raftpi.coordination import (
     DeletePrefix,
     DescribeLease,
     EndLease,
+    Forget,
     ListLeases,
     Lock,
     LockIsHeld,
@@ -28,6 +29,7 @@ from raftpi.coordination import (
 )
 from raftpi.errors import PermissionDenied, UsageError
 from raftpi.frozen import frozen_dataclass
+from raftpi.history import HistoryQuery, ReadChangedKeys, ReadHistory
 
 # In files and options, this stands for all names. An empty prefix is refused there: it is more
 # often a variable that was not set.
@@ -44,6 +46,7 @@ Message = (
     | StateRead
     | DescribeLease
     | ListLeases
+    | HistoryQuery
 )
 
 
@@ -117,6 +120,13 @@ class Rights:
                 self.check_read(b"")
             case DeletePrefix():
                 self.check_write(message.prefix)
+            case ReadHistory():
+                self._check_history(message.prefix)
+            case ReadChangedKeys():
+                for prefix in message.prefixes:
+                    self._check_history(prefix)
+            case Forget():
+                raise PermissionDenied(f"only an admin may forget old values, not {self.owner}")
             case Lock() | Unlock():
                 self.check_write(message.name)
             case LockIsHeld():
@@ -131,6 +141,11 @@ class Rights:
                 self._check_any_write()
             case _:
                 assert_never(message)
+
+    def _check_history(self, name: bytes) -> None:
+        """Ask for the right to write, since the history has old secrets and who was at home."""
+        if not name.startswith(self.write):
+            raise PermissionDenied(f"{self._denied('write', name)}, which its history needs")
 
     def _check_any_write(self) -> None:
         """Refuse a command without any name too: it is written to the log of every board."""
@@ -150,7 +165,7 @@ def refused_by(board: str, reason: str) -> str:
 
 def lease_of(message: Message) -> int:
     """Return the existing lease that a message uses or ends, or 0."""
-    if not isinstance(message, ClientCommand):
+    if not isinstance(message, ClientCommand) or isinstance(message, Forget):
         return 0
     if isinstance(message, Transaction | Lock | Unlock | EndLease):
         return message.lease

@@ -129,6 +129,12 @@ def _shown(name: bytes) -> str:
         return repr(name)
 
 
+def named_keys(keys: Sequence[bytes], most_count: int = 10) -> str:
+    """Return the first keys in quotes and on one line, for a message, and how many follow."""
+    names = ", ".join(map(_shown, keys[:most_count]))
+    return f"{names} and {len(keys) - most_count} more" if len(keys) > most_count else names
+
+
 def common_prefix(keys: Sequence[bytes]) -> bytes:
     """Return the longest prefix that all keys have. It is empty if there are no keys."""
     # Every other key is sorted between these two, so it has what they share.

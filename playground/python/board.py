@@ -12,6 +12,7 @@ from typing import Protocol
 
 from playground.python.page_disk import Changes, PageDisk, PageDiskQueue
 from raftpi import __version__
+from raftpi.attribution import NO_KEY
 from raftpi.config.file import check_text
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.fault_injection import FaultInjector
@@ -207,7 +208,7 @@ class Board:
 
     def receive_request(self, channel: str, data: JsBytes) -> None:
         """Handle a client's request. All clients are programs on this machine."""
-        request = (channel.encode(), data.to_bytes(), CallerRole.LOCAL)
+        request = (channel.encode(), data.to_bytes(), CallerRole.LOCAL, NO_KEY)
         self._loop.requests.append((self._clients, [request]))
 
     def peer_heard(self, node_id: int) -> None:

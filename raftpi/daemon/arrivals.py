@@ -29,7 +29,7 @@ def take_requests(
     """Remove and yield the oldest requests in pieces, as long as the budget allows."""
     for client_socket, frames in budget.take("receive requests", requests, cost=0):
         count = size_bytes = 0
-        for _, data, _ in frames:
+        for _, data, _, _ in frames:
             if count and size_bytes + len(data) > PIECE_BYTES:
                 requests.appendleft((client_socket, frames[count:]))
                 break

@@ -2,9 +2,9 @@
 
 A block is a msgpack array of its kind, its number, the CRC-32 of the previous block, and its
 content. The first block is a `StateHeader`. Then follow the sessions in the order of their last
-use, the leases and locks, the items in the order of their keys, and finally a `StateTrailer`. Each
-block contains the CRC of the one before, so a block that is missing, repeated or from another
-snapshot is detected.
+use, the leases and locks, the history, the items in the order of their keys, and finally a
+`StateTrailer`. Each block contains the CRC of the one before, so a block that is missing, repeated
+or from another snapshot is detected.
 
 While the feature level is 1, there are no leases and locks. Then the header has version 1, which
 older releases read. Version 3 has two fields more than version 2, which is used as long as these
@@ -21,6 +21,7 @@ import msgpack
 
 from raftpi.coordination import FIRST_LEVEL
 from raftpi.errors import NewerVersion, ProtocolError
+from raftpi.history import ForgetRow
 from raftpi.kv.known_level import check_level
 from raftpi.kv.leases import USUAL_TTL_MS, Claim, Lease, LockRecord
 
@@ -35,10 +36,14 @@ RESULT_OVERHEAD_BYTES = 16
 KEY_OVERHEAD_BYTES = 11
 LOCK_OVERHEAD_BYTES = 20
 CLAIM_OVERHEAD_BYTES = 24
+# The same for a key of the history, and for each of its records.
+HISTORY_OVERHEAD_BYTES = 16
+RECORD_OVERHEAD_BYTES = 5
 # The longest lease.
 LEASE_BYTES = 21
 
 _HEADER, _SESSIONS, _ITEMS, _TRAILER, _LEASES, _LOCKS = 1, 2, 3, 4, 5, 6
+_HISTORY_HEADER, _HISTORY = 7, 8
 
 # An entry is an array of a value and a revision. The value's size always takes 4 bytes and the
 # revision 8, however small they are. So an entry is encoded once, when the key is written, and a
@@ -115,6 +120,22 @@ class LocksPart:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class HistoryHeader:
+    """The gaps and forgets of `KeptHistory`, and how many keys the next blocks have."""
+
+    gaps: tuple[tuple[bytes, int], ...]
+    forgets: tuple[ForgetRow, ...]
+    key_count: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HistoryPart:
+    """A block of keys in any order, as `KeptHistory.frozen_keys` returns them."""
+
+    keys: tuple[tuple[bytes, int, Sequence[bytes]], ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StateTrailer:
     """The last block: how many sessions, results, items, leases and locks there are."""
 
@@ -125,7 +146,16 @@ class StateTrailer:
     lock_count: int = 0
 
 
-Content = StateHeader | SessionsPart | LeasesPart | LocksPart | ItemsPart | StateTrailer
+Content = (
+    StateHeader
+    | SessionsPart
+    | LeasesPart
+    | LocksPart
+    | HistoryHeader
+    | HistoryPart
+    | ItemsPart
+    | StateTrailer
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -162,6 +192,12 @@ def pack_block(block: Block) -> bytes:
     elif isinstance(content, LocksPart):
         fields[0] = _LOCKS
         fields.append([[name, *lock] for name, lock in content.locks])
+    elif isinstance(content, HistoryHeader):
+        fields[0] = _HISTORY_HEADER
+        fields += [content.gaps, content.forgets, content.key_count]
+    elif isinstance(content, HistoryPart):
+        fields[0] = _HISTORY
+        fields.append(content.keys)
     elif isinstance(content, ItemsPart):
         leases = content.leases or [0] * len(content.keys)
         entries = [
@@ -251,6 +287,10 @@ def _content(kind: int, rest: list[Any]) -> Content:
     if kind == _LOCKS:
         (locks,) = rest
         return LocksPart(locks=tuple(_lock(*fields) for fields in locks))
+    if kind == _HISTORY_HEADER:
+        return _history_header(*rest)
+    if kind == _HISTORY:
+        return _history_part(*rest)
     if kind == _TRAILER:
         _require_ints(*rest)
         if len(rest) not in (3, 5):
@@ -299,6 +339,28 @@ def _header(rest: list[Any]) -> StateHeader:
         longest_ttl_ms=longest_ttl_ms,
         all_locks_lease=all_locks_lease,
     )
+
+
+def _history_header(gaps: Any, forgets: Any, key_count: Any) -> HistoryHeader:
+    _require_arrays(gaps, forgets, *gaps, *forgets)
+    _require_ints(key_count)
+    for prefix, revision in gaps:
+        _require_bytes(prefix)
+        _require_ints(revision)
+    for name, is_prefix, revision, attribution in forgets:
+        _require_bytes(name, attribution)
+        _require_flags(is_prefix)
+        _require_ints(revision)
+    return HistoryHeader(gaps=gaps, forgets=forgets, key_count=key_count)
+
+
+def _history_part(keys: Any) -> HistoryPart:
+    _require_arrays(keys, *keys)
+    for key, dropped, records in keys:
+        _require_arrays(records)
+        _require_bytes(key, *records)
+        _require_ints(dropped)
+    return HistoryPart(keys=keys)
 
 
 def _items(keys: Any, entries: Any) -> ItemsPart:

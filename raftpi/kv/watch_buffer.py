@@ -6,9 +6,10 @@ The buffer begins where the machine was made: with an empty state, or from a sna
 from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterator, Sequence
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Any, NamedTuple
 
+from raftpi.attribution import without_attribution
 from raftpi.coordination import KeyChange, LeasedKey, LockState, Watch, Watched
 from raftpi.kv.store import ANSWER_BYTES, ANSWER_ITEMS, ITEM_OVERHEAD_BYTES
 from raftpi.kv.validation import PUT_KEY, PUT_VALUE, parse_puts
@@ -24,6 +25,8 @@ REVISION_BYTES = 32 * 1024 * 1024
 # over a change costs only a part of what it costs to decode or to send it.
 SEARCH_COST = 1_000
 PASSED_DIVISOR = 16
+# How many forgets are remembered. The buffer begins after the last of the others.
+FORGET_COUNT = 256
 
 # A revision, a key, and its new value, or None if it was deleted.
 WrittenKey = tuple[int, bytes, bytes | None]
@@ -57,6 +60,7 @@ class WatchBuffer:
     __slots__ = (
         "_count",
         "_decoded",
+        "_forgets",
         "_joined_keys",
         "_limit_count",
         "_size_bytes",
@@ -74,12 +78,14 @@ class WatchBuffer:
         self._steps: deque[tuple[int, int, _Changes | Sequence[bytes]]] = deque()
         self._decoded: dict[int, _Changes] = {}
         self._joined_keys: dict[int, bytes] = {}
+        # The revision of each forget, with its name and whether that is a prefix.
+        self._forgets: deque[tuple[int, bytes, bool]] = deque()
         self._count = 0
         self._size_bytes = 0
         self._taken_revision = begin
 
     def add_puts(self, last_revision: int, puts: Sequence[bytes]) -> None:
-        """Add consecutive commands, which were all run. They must be valid Puts."""
+        """Add consecutive commands, which were all run. They are valid Puts, as in the log."""
         size_bytes = sum(map(len, puts))
         self._steps.append((last_revision, size_bytes, puts))
         self._size_bytes += size_bytes
@@ -105,6 +111,22 @@ class WatchBuffer:
         self._count += len(keys) + len(locks)
         if self._count > self._limit_count or self._size_bytes > BUFFER_BYTES:
             self._forget_oldest()
+
+    def add_forget(self, revision: int, name: bytes, is_prefix: bool) -> None:
+        """Note that the old values of a key, or of all keys with a prefix, were forgotten."""
+        self._forgets.append((revision, name, is_prefix))
+        if len(self._forgets) > FORGET_COUNT:
+            oldest_revision, _, _ = self._forgets.popleft()
+            self.begin = max(self.begin, oldest_revision)
+
+    def before_forgets(self, changes: Sequence[KeyChange]) -> Iterator[KeyChange]:
+        """Yield those of these changes, which are in their order, that a later forget has named."""
+        for revision, name, is_prefix in reversed(self._forgets):
+            count = bisect_right(changes, revision, key=attrgetter("revision"))
+            if not count:
+                return
+            self.cost += count // PASSED_DIVISOR
+            yield from (one for one in changes[:count] if _fits(one.key, name, not is_prefix))
 
     def changes_since(self, watch: Watch, applied_index: int) -> Watched | None:
         """Return the wanted changes, as many as fit into one answer, or None if there are none.
@@ -172,11 +194,12 @@ class WatchBuffer:
         while len(steps) > kept_count and (
             self._count > self._limit_count * 3 // 4 or self._size_bytes > BUFFER_BYTES * 3 // 4
         ):
-            self.begin, size_bytes, changes = steps.popleft()
+            revision, size_bytes, changes = steps.popleft()
+            self.begin = max(self.begin, revision)
             self._size_bytes -= size_bytes
             self._count -= _count_of(changes)
-            self._decoded.pop(self.begin, None)
-            self._joined_keys.pop(self.begin, None)
+            self._decoded.pop(revision, None)
+            self._joined_keys.pop(revision, None)
 
     def _steps_after(self, revision: int) -> Iterator[tuple[int, _Changes]]:
         """Yield the last revision and the changes of all steps that end after this revision."""
@@ -200,9 +223,10 @@ class WatchBuffer:
         if changes is None:
             self.cost += len(puts) // 2
             first_revision = last_revision - len(puts) + 1
+            commands = list(map(without_attribution, puts))
             keys = [
                 (revision, put[PUT_KEY], put[PUT_VALUE])
-                for revision, put in enumerate(parse_puts(puts), first_revision)
+                for revision, put in enumerate(parse_puts(commands), first_revision)
                 if put is not None
             ]
             changes = self._decoded[last_revision] = _Changes(keys)

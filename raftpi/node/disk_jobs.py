@@ -20,6 +20,7 @@ from raftpi.node.interfaces import (
     DiskJob,
     FinishSnapshot,
     JobDone,
+    Purge,
     ReadChunk,
     ScrubSlice,
     SnapshotChunk,
@@ -32,6 +33,7 @@ from raftpi.raft.driver import Driver
 from raftpi.raft.events import DiskCapacity, DiskCapacityChanged, WriteRefused
 from raftpi.status import ScrubStatus
 from raftpi.storage.disk_space import OutOfSpace
+from raftpi.storage.purge import Purger
 from raftpi.storage.scrub import ScrubbedStore, ScrubStep
 from raftpi.storage.snapshots import SnapshotReader, SnapshotWriter
 from raftpi.storage.store import NodeStorage
@@ -73,6 +75,7 @@ class DiskJobRunner:
         """Use an open `store`. Without `scrub`, a ScrubSlice reads nothing."""
         self._store = store
         self._scrub = scrub
+        self._purger = Purger(store)
         self._unfinished: dict[SnapshotOrigin, SnapshotWriter] = {}
         self._unsynced_bytes: dict[SnapshotOrigin, int] = {}
 
@@ -83,6 +86,8 @@ class DiskJobRunner:
         if isinstance(job, ScrubSlice):
             step = self._scrub.step(job.limit_bytes) if self._scrub is not None else ScrubStep()
             return JobDone(job=job, chunk=None, scrub=step)
+        if isinstance(job, Purge):
+            return JobDone(job=job, chunk=None, purge=self._purger.step(job.index))
         if isinstance(job, StoreAges):
             self._store.store_lease_ages(job.ages)
             return JobDone(job=job, chunk=None)

@@ -14,6 +14,7 @@ from raftpi.raft.log import SnapshotMeta
 from raftpi.raft.messages import NodeMessage
 from raftpi.raft.ready import Batch, ChunkWanted
 from raftpi.storage.ages_file import StoredAges
+from raftpi.storage.purge import PurgeStep
 from raftpi.storage.scrub import ScrubStep
 
 
@@ -82,6 +83,13 @@ class StoreAges:
     ages: StoredAges
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Purge:
+    """Do one step of removing the entries up to `index`, and older snapshots, from the disk."""
+
+    index: int
+
+
 DiskJob = (
     BeginSnapshot
     | WriteSnapshot
@@ -91,6 +99,7 @@ DiskJob = (
     | ScrubSlice
     | CheckFreeSpace
     | StoreAges
+    | Purge
 )
 
 
@@ -105,7 +114,7 @@ class SnapshotChunk:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobDone:
-    """The result of a job. `chunk` is set for a ReadChunk, `scrub` for a ScrubSlice.
+    """The result of a job. A ReadChunk sets `chunk`, a ScrubSlice `scrub`, and a Purge `purge`.
 
     `no_space` means that the disk was full and the unfinished snapshot of this job is gone.
     """
@@ -113,6 +122,7 @@ class JobDone:
     job: DiskJob
     chunk: SnapshotChunk | None
     scrub: ScrubStep | None = None
+    purge: PurgeStep | None = None
     no_space: bool = False
 
 

@@ -13,6 +13,7 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator
 
 from raftpi.command import List, pack_query
+from raftpi.history import HISTORY_QUERY_START
 from raftpi.node.budget import MESSAGE_COST, Budget, Work
 from raftpi.node.interfaces import QueryAnswered
 
@@ -31,12 +32,12 @@ Reject = Callable[[object, int], None]
 # A query that never finds a key. It replaces a get, see `rights_guard.py`.
 EMPTY_QUERY = pack_query(List(prefix=b"?", after=b"@", limit=1))
 # The number of fields and the code.
-_LIST_START = EMPTY_QUERY[:2]
+_LIST_STARTS = (EMPTY_QUERY[:2], *HISTORY_QUERY_START)
 
 
 def is_list(query: bytes) -> bool:
-    """Return whether a client has asked for a list."""
-    return query.startswith(_LIST_START) and query != EMPTY_QUERY
+    """Return whether a client has asked for a list, or for the history, which takes as long."""
+    return query.startswith(_LIST_STARTS) and query != EMPTY_QUERY
 
 
 class ReadQueue:

@@ -71,6 +71,11 @@ class SnapshotReserve:
             self._needed_bytes = max(self._minimum_bytes, snapshot_bytes)
 
     @property
+    def is_in_use(self) -> bool:
+        """Whether a snapshot is being written over the file."""
+        return self._is_in_use
+
+    @property
     def missing_bytes(self) -> int:
         """How much must still be written until one snapshot has enough space."""
         if self._is_in_use or self.size_bytes >= self._needed_bytes:

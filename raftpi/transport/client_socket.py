@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 
 import zmq
 
+from raftpi.attribution import NO_KEY, pack_key
 from raftpi.formats.endpoint import IPV4
 from raftpi.rights import Rights
 from raftpi.transport.client_protocol import CallerRole
@@ -18,6 +19,7 @@ from raftpi.transport.curve import (
     limit_connections,
     user_of,
 )
+from raftpi.transport.rights_file import OWNER_PREFIX
 from raftpi.transport.sockets import (
     CLIENT_HEARTBEAT_IVL_MS,
     CLIENT_HWM,
@@ -40,11 +42,14 @@ CLOSE_LINGER_MS = 200
 RECEIVED_BYTES = 256 * 1024
 MORE = NO_WAIT | int(zmq.SNDMORE)
 
-# Returns the role of the client that sent a frame, None if it is no longer trusted.
-RoleOf = Callable[[zmq.Frame], CallerRole | Rights | None]
+# The role of a client, and `attribution.pack_key` of its key.
+Sender = tuple[CallerRole | Rights, bytes]
+ANYBODY: Sender = (CallerRole.OPEN, NO_KEY)
+# Returns the client that sent a frame, None if it is no longer trusted.
+SenderOf = Callable[[zmq.Frame], Sender | None]
 
-# A request: the identity of its connection, its bytes, and the role of the client.
-ClientFrame = tuple[bytes, bytes, CallerRole | Rights]
+# A request: the identity of its connection, its bytes, and both parts of its `Sender`.
+ClientFrame = tuple[bytes, bytes, CallerRole | Rights, bytes]
 
 
 class ClientSocket:
@@ -60,18 +65,18 @@ class ClientSocket:
         context: Context,
         *,
         bind: str,
-        role: CallerRole | RoleOf = CallerRole.OPEN,
+        sender: Sender | SenderOf = ANYBODY,
         credentials: Credentials | None = None,
     ) -> None:
         """Listen on `bind`. Raises the same exceptions as `sockets.bind`.
 
-        `role` is the role of all callers, or a function that returns it for a received frame,
+        `sender` stands for all callers, or is a function that returns it for a received frame,
         or None to drop the frame. With `credentials`, only clients with a trusted key can connect;
-        use `role_by_key` then.
+        use `sender_by_key` then.
         """
         self.is_drained = False
         self.on_sent: OnSent = ignore
-        self._standing = role
+        self._sender = sender
         self._malformed_count = 0
         self._untrusted_count = 0
         self._dropped_count = 0
@@ -97,7 +102,7 @@ class ClientSocket:
     def receive(self, limit: int) -> list[ClientFrame]:
         """Return the requests that have arrived, at most `limit`, without waiting."""
         frames: list[ClientFrame] = []
-        router, standing = self._router, self._standing
+        router, known = self._router, self._sender
         self.is_drained = True
         size_bytes = 0
         try:
@@ -110,11 +115,11 @@ class ClientSocket:
                 if frame is None:
                     self._malformed_count += 1
                     continue
-                role = standing if isinstance(standing, CallerRole) else standing(frame)
+                role, key = (known if isinstance(known, tuple) else known(frame)) or (None, b"")
                 if role is None or (isinstance(role, Rights) and role.lost_role):
                     self._untrusted_count += 1
                 if role is not None:
-                    frames.append((identity, frame.bytes, role))
+                    frames.append((identity, frame.bytes, role, key))
                     size_bytes += len(frame)
                     if size_bytes >= RECEIVED_BYTES:
                         break
@@ -161,22 +166,35 @@ class ClientSocket:
 _bind = bind  # in the constructor, `bind` is an argument
 
 
-def role_by_address(frame: zmq.Frame) -> CallerRole:
-    """Return the role in a cluster without keys: local programs may do more than others."""
-    return CallerRole.LOCAL if is_loopback(_peer_address(frame)) else CallerRole.OPEN
+def sender_by_address(frame: zmq.Frame) -> Sender:
+    """Return the sender in a cluster without keys: local programs may do more than others."""
+    return (CallerRole.LOCAL, NO_KEY) if is_loopback(_peer_address(frame)) else ANYBODY
 
 
-def role_by_key(credentials: Callable[[], Credentials]) -> RoleOf:
-    """Return a function that finds the current rights or role of a client, by its key."""
+def sender_by_key(credentials: Callable[[], Credentials]) -> SenderOf:
+    """Return a function that finds the name and the current rights or role of a client's key."""
+    known_for: Credentials | None = None
+    known: dict[str, Sender | None] = {}
 
-    def role_of(frame: zmq.Frame) -> CallerRole | Rights | None:
+    def sender_of(frame: zmq.Frame) -> Sender | None:
+        nonlocal known_for
         current, public = credentials(), user_of(frame)
-        if public in current.rights:
-            return current.rights[public]
-        role, _, _ = current.trust.user_of(public).partition(":")
-        return _ROLES.get(role)
+        if current is not known_for:
+            known_for = current
+            known.clear()
+        if public not in known:
+            known[public] = _sender(current, public)
+        return known[public]
 
-    return role_of
+    return sender_of
+
+
+def _sender(credentials: Credentials, public: str) -> Sender | None:
+    if (rights := credentials.rights.get(public)) is not None:
+        return rights, pack_key(rights.owner.removeprefix(OWNER_PREFIX), is_admin=False)
+    role_name, _, name = credentials.trust.user_of(public).partition(":")
+    role = _ROLES.get(role_name)
+    return None if role is None else (role, pack_key(name, role is CallerRole.ADMIN))
 
 
 _ROLES = {"admin": CallerRole.ADMIN, "ordinary": CallerRole.ORDINARY}

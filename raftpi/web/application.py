@@ -9,7 +9,15 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from raftpi.rights import Rights
-from raftpi.web import backup_api, chaos_api, cluster_api, coordination_api, kv_api, metrics_api
+from raftpi.web import (
+    backup_api,
+    chaos_api,
+    cluster_api,
+    coordination_api,
+    history_api,
+    kv_api,
+    metrics_api,
+)
 from raftpi.web.dashboard_files import dashboard_routes
 from raftpi.web.endpoint import (
     ANY,
@@ -77,6 +85,7 @@ async def openapi(request: Request) -> Response:
 ENDPOINTS = (
     *cluster_api.ENDPOINTS,
     *kv_api.ENDPOINTS,
+    *history_api.ENDPOINTS,
     *coordination_api.ENDPOINTS,
     *backup_api.ENDPOINTS,
     *chaos_api.ENDPOINTS,

@@ -4,6 +4,7 @@ The gateway's own client may do everything. So each message is checked here, jus
 """
 
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from functools import partial
 
 from raftpi.client import AsyncClient, Committed, TimeToLive
@@ -14,11 +15,13 @@ from raftpi.coordination import (
     ClientCommand,
     DescribeLease,
     ExtendedResult,
+    Forget,
     KeyChange,
     LockState,
     Watch,
 )
 from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, Unavailable
+from raftpi.history import History, ReadHistory, Reverted
 from raftpi.rights import Message, Rights, lease_of
 from raftpi.web.watches import SharedWatches
 
@@ -76,6 +79,27 @@ class CheckedClient:
         if lease := lease_of(command):
             await self._check_lease(lease)
         return await self._client.submit_command(command)
+
+    async def history(
+        self, name: bytes, is_prefix: bool, limit_count: int, limit_bytes: int
+    ) -> History:
+        self.check(ReadHistory(prefix=name, exact=not is_prefix))
+        return await self._client._newest_history(name, is_prefix, limit_count, limit_bytes)
+
+    async def revert(
+        self, name: bytes, is_prefix: bool, to: int | None, *, is_dry_run: bool
+    ) -> Reverted:
+        """Revert keys. The result names no other key that the user may not write."""
+        self.check(ReadHistory(prefix=name, exact=not is_prefix))
+        reverted = await self._client.revert(name, to=to, prefix=is_prefix, dry_run=is_dry_run)
+        if self._rights is None:
+            return reverted
+        allowed = [key for key in reverted.other_keys if key.startswith(self._rights.write)]
+        return replace(reverted, other_keys=tuple(allowed))
+
+    async def forget(self, name: bytes, is_prefix: bool) -> int:
+        self.check(Forget(name=name, is_prefix=is_prefix))
+        return await self._client.forget(name, prefix=is_prefix)
 
     async def renew(self, lease: int) -> None:
         await self._check_lease(lease)

@@ -15,6 +15,7 @@ from raftpi.coordination import (
     ClientCommand,
     DeletePrefix,
     EndLease,
+    Forget,
     Lock,
     Transaction,
     Unlock,
@@ -84,6 +85,8 @@ def _names(write: object) -> list[bytes]:
             return [write.key]
         case DeletePrefix():
             return [write.prefix]
+        case Forget():
+            return [write.name]
         case Transaction():
             operations = write.operations if isinstance(write.operations, tuple | list) else ()
             return [name for operation in operations for name in _names(operation)]

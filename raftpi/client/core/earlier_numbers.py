@@ -14,6 +14,7 @@ from dataclasses import replace
 from raftpi.command import Delete, Operation, Put
 from raftpi.coordination import (
     ClientCommand,
+    CommandWithLease,
     EndLease,
     Lock,
     LockIsHeld,
@@ -31,7 +32,7 @@ UNUSED_NUMBER = 1 << 62
 class LeaseCommand:
     """A command whose `lease` was granted by the cluster with this id. See `LeaseTrust.bind`."""
 
-    command: ClientCommand
+    command: CommandWithLease
     cluster_id: int
 
 

@@ -287,6 +287,7 @@ def with_coordination(plan: SimulationPlan) -> SimulationPlan:
             fault_us=int(ttl_us * rng.pick((0.3, 1.0))),
             drift_ppm=MAX_DRIFT_PPM,
             has_short_buffer=buffer_count is not None,
+            has_small_history=rng.happens(0.6),
         ),
     )
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from raftpi.attribution import without_attribution
 from raftpi.command import Delete, Operation, unpack_command
 from raftpi.raft.log import EntryKind, LogEntry
 from raftpi.verification.sim.reference_state import ReferenceState
@@ -16,7 +17,7 @@ def check_applied_once(entries: Iterable[LogEntry]) -> None:
         state.apply(entry)
         if entry.kind is not EntryKind.COMMAND:
             continue
-        stamp, write = unpack_command(entry.command)
+        stamp, write = unpack_command(without_attribution(entry.command))
         executed = state.executed.get((stamp.session_id, stamp.sequence))
         if executed is not None and not isinstance(write, Delete):
             first = indexes.setdefault(write, executed.index)
