@@ -38,6 +38,7 @@ from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.key_documents import AS_DETECTED, ImportOptions
 from raftpi.recovery.salvage import SeveralBackups
 from raftpi.system.date import current_date
+from raftpi.text import named_keys
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -104,10 +105,12 @@ def _import_directory(target: TargetCluster, directory: Path) -> None:
     if changes.count:
         _note_plan(arguments, changes)
         revision = commit(target, transaction)
-        revert = revert_command(target, changes, prefix, revision)
+        revert = revert_command(target, prefix, revision)
     _print_result(arguments, changes, {"revision": revision, "revert": revert})
     if revert and not arguments.json:
         print_line(f"to undo this, while the history reaches back that far: {revert}")
+    if revert and (lost := [key for key in changes.deleted if key in changes.found.leases]):
+        print_note(f"`revert` does not bring back keys that had a TTL: {named_keys(lost)}")
 
 
 @contextmanager

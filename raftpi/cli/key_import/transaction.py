@@ -8,20 +8,19 @@ from raftpi.cli.key_import.wanted_keys import Changes
 from raftpi.cli.output import shown
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
+    HISTORY_LEVEL,
     TRANSACTION_COUNT,
     Changed,
     ConditionFailed,
     RevisionIs,
     Transaction,
 )
-from raftpi.errors import Refused, Timeout
+from raftpi.errors import RaftpiError, Refused, Timeout
 from raftpi.formats.units import shown_bytes
-from raftpi.kv.reserve import RESERVED_PREFIX
 
-# The feature level from which `raftpi revert` works.
-HISTORY_LEVEL = 3
 # Each key needs a condition and an operation.
 MAX_KEY_COUNT = TRANSACTION_COUNT // 2
+_IN_PARTS = "Import one subdirectory at a time, each with its own --prefix"
 
 
 def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
@@ -32,26 +31,21 @@ def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
     if changes.count > MAX_KEY_COUNT:
         raise _too_large(f"{changes.count} keys differ", f"{MAX_KEY_COUNT} keys")
     values = changes.wanted.values
-    size_bytes = _size_bytes(changes, sum(len(values[key]) for key in changes.lasting))
+    keys = (*changes.lasting, *changes.deleted)
+    # Each key is also in its condition.
+    size_bytes = 2 * sum(map(len, keys)) + sum(len(values[key]) for key in changes.lasting)
     if size_bytes > limit_bytes:
         raise _too_large(f"the differences have {size_bytes} bytes", shown_bytes(limit_bytes))
     puts = (Put(key, values[key]) for key in changes.lasting)
-    keys = (*changes.lasting, *changes.deleted)
     return Transaction(
         conditions=tuple(RevisionIs(key, changes.found.revision(key)) for key in keys),
         operations=(*puts, *(Delete(key) for key in changes.deleted)),
     )
 
 
-def _size_bytes(changes: Changes, values_bytes: int) -> int:
-    """Return the size of a transaction with these values, and a condition for each changed key."""
-    return 2 * sum(map(len, (*changes.lasting, *changes.deleted))) + values_bytes
-
-
 def _too_large(size: str, limit: str) -> Refused:
     return Refused(
-        f"{size}, but one transaction holds at most {limit}. Nothing was changed. Import one "
-        "subdirectory at a time, each with its own --prefix"
+        f"{size}, but one transaction holds at most {limit}. Nothing was changed. {_IN_PARTS}"
     )
 
 
@@ -60,7 +54,9 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
     try:
         result = target.client.submit_command(transaction)
     except Refused as error:
-        raise type(error)(f"{error}. Nothing was changed") from error
+        # Nodes of 0.10.0 tell this limit only now.
+        remedy = f". {_IN_PARTS}" if "cluster.value_bytes" in str(error) else ""
+        raise type(error)(f"{error}. Nothing was changed{remedy}") from error
     except Timeout as error:
         raise Timeout(f"{error}. All of it or nothing was written; run this again") from error
     if isinstance(result, ConditionFailed):
@@ -74,18 +70,13 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
     return result.revision
 
 
-def revert_command(
-    target: TargetCluster, changes: Changes, prefix: bytes, revision: int
-) -> str | None:
-    """Return the command that undoes the changes of this revision, or None if it would refuse."""
-    keys = (*changes.lasting, *changes.deleted)
-    old_bytes = sum(len(changes.found.old_value(key) or b"") for key in keys)
-    if (
-        target.level < HISTORY_LEVEL
-        or prefix.startswith(RESERVED_PREFIX)
-        or any(key in changes.found.leases for key in keys)
-        or _size_bytes(changes, old_bytes) > target.value_limit_bytes()
-    ):
+def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str | None:
+    """Return the command that undoes the import of this revision, or None unless it would work."""
+    if target.level < HISTORY_LEVEL:
+        return None
+    try:
+        target.client.revert(prefix, to=revision - 1, prefix=True, dry_run=True)
+    except RaftpiError:  # the import is done, and must not seem to have failed
         return None
     arguments = target.arguments
     options = ["--prefix", "--to", str(revision - 1)]

@@ -4,6 +4,7 @@ import json
 import os
 import shlex
 import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -101,7 +102,8 @@ def test_only_differences_are_written_and_only_delete_deletes(run, client):
         assert run("import site --prefix site/")[:2] == (0, "2 keys written\n")
         assert (client.get("site/same").revision, client.ttl("site/expiring").ttl_s) == (same, None)
         code, out, err = run("import site --prefix site/ --delete")
-        assert (code, out) == (0, "0 keys written, 2 deleted\n")
+        assert (code, out.splitlines()[0]) == (0, "0 keys written, 2 deleted")
+        assert "does not bring back keys that had a TTL: 'site/code'\n" in err
         assert "site/here is not deleted, because a program has written it with its lease" in err
         assert values(client) == {
             **{b"site/same": b"1", b"site/changed": b"2", b"site/expiring": b"3"},
@@ -154,33 +156,42 @@ def test_a_wrong_directory_changes_nothing(run, client, shell, words, code, caus
     assert values(client) == {b"site/old": b"0"}
 
 
+def test_a_node_that_does_not_tell_its_limit_gets_the_same_remedy(run, client, monkeypatch):
+    statuses = [replace(status, value_limit_bytes=0) for status in client.status()]
+    monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
+    write(dict.fromkeys("ab", bytes(600_000)))
+    code, _, err = run("import site --prefix site/")
+    assert (code, "Import one subdirectory at a time" in err, values(client)) == (1, True, {})
+
+
 def test_the_limit_counts_only_the_differences(run, client):
     write({f"{number}": b"1" for number in range(500)})
-    assert run("import site --prefix site/")[1].startswith("500 keys written\n")
+    assert run("import site --prefix site/")[1].startswith("500 keys written\nto undo this")
     write({"500": b"1"})
     assert run("import site --prefix site/")[1].startswith("1 key written\n")
 
 
+@pytest.mark.parametrize("prefix", ["site/", "Anna's $HOME/", "-\n/"])
+def test_the_printed_command_undoes_the_import(run, client, prefix):
+    client.transaction([Put(f"{prefix}changed", "old"), Put(f"{prefix}deleted", "old")])
+    before = values(client)
+    write({"added": b"new", "changed": b"new"})
+    out = run(f"import site --delete --prefix={shlex.quote(prefix)}")[1]
+    counts, advice = out.splitlines()
+    words = advice.removeprefix("to undo this, while the history reaches back that far: raftpi ")
+    subprocess.run(["bash", "-c", f'"$0" -m raftpi {words}', sys.executable], check=True)
+    assert (counts, values(client)) == ("2 keys written, 1 deleted", before)
+
+
 @pytest.mark.parametrize(
-    ("prefix", "level", "words"),
-    [
-        ("site/", 3, "site/ --prefix --to {} --dir {}"),
-        ("Anna's $HOME/", 3, """'Anna'"'"'s $HOME/' --prefix --to {} --dir {}"""),
-        ("-\n/", 3, r"--prefix --to {} --dir {} -- $'\x2d\x0a\x2f'"),
-        ("site/", 2, None),
-        ("one-board/heater/", 3, None),
-    ],
+    ("prefix", "level", "ttl_s"), [("site/", 2, None), ("one-board/a/", 3, None), ("site/", 3, 999)]
 )
-def test_the_way_back_is_printed_where_it_works(
-    run, client, cluster, monkeypatch, prefix, level, words
-):
+def test_no_command_is_printed_that_would_refuse(run, client, monkeypatch, prefix, level, ttl_s):
     statuses = [replace(status, level=level) for status in client.status()]
     monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
-    write({"a": b"1"})
-    lines = run(f"import site --prefix={shlex.quote(prefix)}")[1].splitlines()
-    before = client.get(prefix + "a").revision - 1
-    expected = words and "raftpi revert " + words.format(before, f"'{cluster.directory}'")
-    assert [line.partition(": ")[2] for line in lines[1:]] == ([expected] if words else [])
+    client.put(f"{prefix}a", "old", ttl_s=ttl_s)
+    write({"a": b"new"})
+    assert run(f"import site --prefix {prefix}")[:2] == (0, "1 key written\n")
 
 
 def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
