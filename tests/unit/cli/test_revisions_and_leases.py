@@ -62,9 +62,10 @@ def marked(out):
 @pytest.mark.parametrize("options", [(), ("--stale",)])
 def test_keys_with_a_ttl_or_a_lease_are_marked(cluster, run, options):
     revision = cluster.put(b"owner", b"1")
-    cluster.run(Transaction(operations=(Put("guest", "2"),), ttl_ms=HOUR_MS))
     cluster.run(Transaction(ttl_ms=HOUR_MS))
-    cluster.run(Transaction(operations=(Put("program", "3"),), lease=cluster.index))
+    (lease,) = cluster.machine.lease_ttls()
+    cluster.run(Transaction(operations=(Put("guest", "2"),), ttl_ms=HOUR_MS))
+    cluster.run(Transaction(operations=(Put("program", "3"),), lease=lease))
     out = run("list", "--json", *options)[1]
     assert marked(out) == ["guest", "program"]
     assert json.loads(out)["entries"][1] == {"key": "owner", "value": "1", "revision": revision}

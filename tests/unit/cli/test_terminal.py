@@ -25,7 +25,8 @@ def environment():
         cluster.put(TEXT.encode(), TEXT.encode())
         cluster.put(b"lines", b"one\ttwo\nthree\x9b\x00")
         cluster.run(Transaction(ttl_ms=3_600_000))
-        cluster.run(Lock(name=TEXT.encode(), lease=cluster.index, value=TEXT.encode()))
+        (lease,) = cluster.machine.lease_ttls()
+        cluster.run(Lock(name=TEXT.encode(), lease=lease, value=TEXT.encode()))
         yield {"RAFTPI_ENDPOINTS": cluster.endpoints[0], "PYTHONUTF8": "1", "TERM": "xterm"}
 
 
