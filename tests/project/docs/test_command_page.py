@@ -13,7 +13,7 @@ BEFORE, SETTINGS, AFTER = re.split(
     r"(?s)(## Keep settings in git\n.*?)(?=\n## )",
     (ROOT / "docs/COMMAND.md").read_text(encoding="utf-8"),
 )
-GOOD, WRONG = "target = 20 on = 18:00", "target = 30"
+GOOD, WRONG = "reload: target = 20 on = 18:00", "reload: target = 30"
 
 
 @pytest.fixture
@@ -53,11 +53,11 @@ def test_settings_reach_a_device_through_a_kill_and_a_lost_quorum(terminal):
 
     def restart_the_follower_without_a_quorum():
         run("raftpi cluster kill 1 && raftpi cluster kill 2")
-        run(follow.replace("> watch.log", "--timeout 1 > watch.log 2> notes"))
+        run(follow.replace(">> watch.log", "--timeout 1 >> watch.log 2> notes"))
         wait_until(
             lambda: "device stays as it is" in terminal.run("cat notes")[1], timeout_s=PATIENCE_S
         )
-        assert run("echo $(cat device/*); cat reloads") == f"{GOOD}\n{GOOD}\n"
+        assert run("echo reload: $(cat device/*); grep ^reload watch.log") == f"{GOOD}\n{GOOD}\n"
         run("raftpi cluster start --no-web")
 
     steps = [
@@ -79,4 +79,4 @@ def test_settings_reach_a_device_through_a_kill_and_a_lost_quorum(terminal):
         terminal.check(command, shown)
         if command.endswith("--delete"):
             restart_the_follower_without_a_quorum()
-    assert run("cat reloads").splitlines() == [GOOD, WRONG, GOOD]
+    assert run("grep ^reload watch.log").splitlines() == [GOOD, WRONG, GOOD]
