@@ -131,6 +131,8 @@ def test_nothing_is_lost_and_the_cluster_gets_no_fuller(release: Version, direct
             for node in NODES:
                 restart(directory, node, version)
                 assert levels_and_sizes() == before
+        with pytest.raises(Refused, match="raftpi upgrade finish"):
+            client.history("count")
         assert client.finish_upgrade() == FEATURE_LEVEL
         assert levels_and_sizes() == {(FEATURE_LEVEL, size_bytes)}
         restart(directory, "1", TODAY)
@@ -138,6 +140,7 @@ def test_nothing_is_lost_and_the_cluster_gets_no_fuller(release: Version, direct
 
         last = ask_user("last")
         assert int(client.get("count").text) == last["count"]
+        assert int(client.history("count").changes[-1].value) == last["count"]
         assert [one.token for one in client.locks("heater")] == [token]
         assert client.list("full/") == stored
         client.delete_prefix("full/5000/")
