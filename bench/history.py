@@ -152,7 +152,11 @@ def time_calls(directory: Path, client: Client, size: str) -> None:
         history, everything = partial(client.history, "heating"), partial(client.history, "key/")
         for python, words, request in (
             (history, "history heating", "GET /v1/history/heating"),
-            (partial(everything, prefix=True), "history --prefix key/", "GET /v1/history?prefix=key/"),
+            (
+                partial(everything, prefix=True),
+                "history --prefix key/",
+                "GET /v1/history?prefix=key/",
+            ),
             (partial(client.revert, "heating"), "revert heating", "POST /v1/revert/heating"),
             (partial(client.forget, "wifi"), "forget wifi", "POST /v1/forget/wifi"),
         ):

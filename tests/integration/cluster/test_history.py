@@ -59,7 +59,9 @@ class Home:
         method, path = request.split()
         headers = {"Authorization": f"Bearer {self._tokens[token]}"}
         url = self._urls[node_id] + path
-        return httpx.request(method, url, content=body, headers=headers, timeout=60, trust_env=False)
+        return httpx.request(
+            method, url, content=body, headers=headers, timeout=60, trust_env=False
+        )
 
     def _start_gateway(self, node_id, port, tokens):
         home = self.cluster.home(node_id)
@@ -94,7 +96,11 @@ def test_each_of_forty_writers_is_named_and_rights_hold(home):
         return lambda key: home.http(token, f"PUT /v1/kv/{key}", "1", node_id).raise_for_status()
 
     ways = [
-        *[(over_http(token, node), f"token {token}") for token in ("carla", "dan") for node in (1, 2)],
+        *[
+            (over_http(token, node), f"token {token}")
+            for token in ("carla", "dan")
+            for node in (1, 2)
+        ],
         (lambda key: home.command("bob", "put", key, 1), f"bob for {USER}"),
         (lambda key: anna.put(key, "1"), f"{USER} via anna"),
         (lambda key: attic.put(key, "1"), f"attic for {USER}"),
@@ -113,7 +119,10 @@ def test_each_of_forty_writers_is_named_and_rights_hold(home):
     assert found == {number: ways[number % 8][1] for number in range(40)}
     assert {one.author.key for one in changes} <= {"anna", "bob", "attic", "pi1", "pi2"}
     document = json.loads(home.command("attic", "history", "--prefix", "home/many/", "--json"))
-    assert document["changes"] == home.http("dan", "GET /v1/history?prefix=home/many/").json()["changes"]
+    assert (
+        document["changes"]
+        == home.http("dan", "GET /v1/history?prefix=home/many/").json()["changes"]
+    )
     assert len(document["changes"]) == 40
     check_rights(home, anna, attic)
 

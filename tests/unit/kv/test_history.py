@@ -219,7 +219,12 @@ def test_forget_drops_only_its_keys_and_names_nothing_outside_a_query():
         log.write_all([("wifi", value), ("wifi2", value), ("home/a", value), ("house", value)])
     exact = log.run(Forget(name=b"wifi"))
     wide = log.run(Forget(name=b"hom", is_prefix=True))
-    assert [len(log.values(key)) for key in (b"wifi", b"wifi2", b"home/a", b"house")] == [0, 2, 0, 2]
+    assert [len(log.values(key)) for key in (b"wifi", b"wifi2", b"home/a", b"house")] == [
+        0,
+        2,
+        0,
+        2,
+    ]
 
     def calls(name, **options):
         found = log.read(name, **options)
