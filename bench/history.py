@@ -119,7 +119,7 @@ def start(stack: ExitStack, tree: Path, *, has_own_disk: bool) -> Raftpi:
     """Start a cluster, and fill its history."""
     directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     if has_own_disk:
-        directory = stack.enter_context(disk_image.mounted(directory))
+        directory = stack.enter_context(disk_image.mounted_image())
     cluster = stack.enter_context(Raftpi(directory, SYNC_S, Settings("wifi"), tree))
     write(cluster, 100, KEY_COUNT * DEPTH_COUNT)
     return cluster
@@ -171,7 +171,7 @@ def compare_calls(directory: Path) -> None:
     subprocess.run([*raftpi, "start", "--timing", "wifi", "--dir", directory], check=True)
     print("| call | history | Python, ms | CLI, ms | HTTP, ms |\n|---|---|---|---|---|")
     try:
-        with Client(LocalCluster.open(directory).endpoints) as client:
+        with Client(LocalCluster.open(directory).endpoints()) as client:
             for size, key_count in (("small", 2), ("full", KEY_COUNT)):
                 for number in range(DEPTH_COUNT):
                     client.transaction([Put(f"key/{key}", str(number)) for key in range(key_count)])

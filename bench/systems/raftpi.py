@@ -38,6 +38,8 @@ class Raftpi(Cluster):
         """The nodes run the package `raftpi` in the directory `tree`."""
         super().__init__(directory, sync_s, settings)
         self._tree = tree
+        # The library of a release without the history declares no user.
+        self._acts_for = b"user bench" if (tree / "raftpi" / "history.py").exists() else b""
         self._env = {**os.environ, "PYTHONPATH": str(tree)}
         self._key_path = directory / "client.key"
         self._node_keys = {node: keys.make_key_pair() for node in NODES}
@@ -126,7 +128,7 @@ class Raftpi(Cluster):
         )
 
     def _connect(self, node: int, number: int) -> RaftpiClient:
-        return RaftpiClient(self._dealer(node), number)
+        return RaftpiClient(self._dealer(node), number, self._acts_for)
 
     def _status(self, node: int) -> Status:
         dealer = self._dealer(node)

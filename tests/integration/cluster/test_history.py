@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -68,7 +69,8 @@ class Home:
         config = home / "gateway.toml"
         web = f'[web]\nlisten = "127.0.0.1:{port}"\ntokens = "{tokens}"\n'
         config.write_text((home / "raftpi.toml").read_text() + web)
-        words = ["web", "--config", config, "--key", self.cluster.key_file("anna")]
+        shutil.copy(self.cluster.key_file("anna"), home / "client.key")
+        words = ["web", "--config", config]
         gateway = self._stack.enter_context(subprocess.Popen([*RAFTPI, *words]))
         self._stack.callback(gateway.kill)
         self._urls[node_id] = f"http://127.0.0.1:{port}"
@@ -179,7 +181,7 @@ def files_with(cluster, text):
 
 def test_all_boards_agree_through_a_forget_restarts_and_a_new_card(steady, tmp_path):
     where = ("--dir", steady.directory, "--timeout", 60)
-    with Client(steady.endpoints, timeout_s=60) as client:
+    with Client(steady.endpoints(), timeout_s=60) as client:
         for key, value in (("heating", "21"), ("heating", "30"), ("wifi", "hunter2")):
             client.put(key, value)
         wait_until(lambda: len(files_with(steady, b"hunter2")) == 3, "all logs have the password")

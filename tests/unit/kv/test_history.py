@@ -2,6 +2,7 @@
 
 import random
 import uuid
+from itertools import pairwise
 
 import pytest
 
@@ -187,7 +188,7 @@ def test_a_flood_leaves_the_history_of_a_set_point(name):
         log.run(Put("site/heating", value))
     log.write_all((name(number), f"{number:0300}") for number in range(20_000))
     log.write_all((name(number), f"{-number:0300}") for number in range(10_000))
-    assert log.values(b"site/heating") == list(zip(values[1:], values[2:], strict=False))
+    assert log.values(b"site/heating") == list(pairwise(values[1:]))
     kept = log.read(b"", is_prefix=True)
     assert sum(len(one.old_value or b"") for one in kept.changes) < USUAL_LIMITS.chains_bytes
 
