@@ -123,6 +123,7 @@ class Rights:
             case ReadHistory():
                 self._check_history(message.prefix)
             case ReadChangedKeys():
+                self._check_any_write()
                 for prefix in message.prefixes:
                     self._check_history(prefix)
             case Forget():
