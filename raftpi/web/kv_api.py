@@ -37,6 +37,7 @@ from raftpi.errors import LeaseLost
 from raftpi.formats.json_documents import Document, check_fields, parse_transaction
 from raftpi.formats.json_entries import entry_document, json_text, lease_mark
 from raftpi.formats.units import parse_duration_s
+from raftpi.kv.leases import UNIQUE_IDS, granting_index
 from raftpi.web.checked_client import CheckedClient
 from raftpi.web.endpoint import (
     ANY,
@@ -190,10 +191,12 @@ async def _submit_command(request: Request, command: ClientCommand) -> ExtendedR
         result = await client_of(request).submit_command(command)
     except LeaseLost:
         return NoLease()
-    has_index = not (isinstance(command, Transaction) and command.is_only_grant)
-    if has_index and isinstance(result, Changed | LockRequested):
-        leader = gateway_of(request).feed.leader()
-        note_write(result.revision, leader.voter_count if leader else 1)
+    if isinstance(result, Changed | LockRequested):
+        # The revision of a grant may be only the id of its lease.
+        if leader := gateway_of(request).feed.leader():
+            note_write(granting_index(leader.cluster_id, result.revision), leader.voter_count)
+        elif result.revision < UNIQUE_IDS:
+            note_write(result.revision, 1)
     return result
 
 
