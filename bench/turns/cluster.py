@@ -12,6 +12,7 @@ from pathlib import Path
 from random import Random
 from unittest.mock import patch
 
+from raftpi.attribution import NO_KEY
 from raftpi.config.file import check_text
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.daemon import node_setup
@@ -39,6 +40,7 @@ from raftpi.transport.client_protocol import (
     unpack_reply,
     with_cluster_id,
 )
+from raftpi.transport.client_socket import ClientFrame
 from raftpi.transport.peer_protocol import PeerFrame
 
 NODE_IDS = (1, 2, 3)
@@ -86,7 +88,7 @@ class Board:
 
     def __init__(self, cluster: "Cluster", node_id: int) -> None:
         self.id = node_id
-        self.arrived: deque[tuple[bytes, bytes, CallerRole | Rights]] = deque()
+        self.arrived: deque[ClientFrame] = deque()
         self.due_us = 0
         self.has_stopped = False
         self._cluster = cluster
@@ -210,7 +212,9 @@ class Cluster:
     ) -> int:
         """Let all requests arrive at the leader at once. Return their number."""
         leader = self.settle()
-        frames = [(b"client", leader.named(pack_request(request)), role) for request in requests]
+        frames = [
+            (b"client", leader.named(pack_request(request)), role, NO_KEY) for request in requests
+        ]
         leader.arrived.extend(frames)
         gc.collect(1)  # so that no turn visits the objects of the clients
         return len(frames)

@@ -7,10 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from raftpi.attribution import UNKNOWN
 from raftpi.cli.commands import rejoin
 from raftpi.command import RECOVERED_INDEX_STEP, Put, Stamp, pack_command
 from raftpi.coordination import Lock, RaiseLevel, Transaction, pack_extended
 from raftpi.fsck.held_state import read_held_state
+from raftpi.kv.leases import unique_id
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.raft.configuration import Member
 from raftpi.raft.log import EntryKind, LogEntry
@@ -332,18 +334,20 @@ def test_the_state_before_a_failed_entry_is_used_only_on_request(words, run, tmp
 
 
 @pytest.mark.parametrize("failed_index", [2, 4, 6])
+@pytest.mark.parametrize(("level", "has_key"), [(2, False), (3, False), (3, True)])
 def test_locks_in_lost_entries_delay_those_of_the_new_cluster(
-    run, cluster, tmp_path, monkeypatch, failed_index
+    run, cluster, tmp_path, monkeypatch, failed_index, level, has_key
 ):
     """The feature level and the lease may each be before or after the entry that fails."""
     put = Put(key=b"k", value=b"v")
+    lease = 5 if level == 2 or has_key else unique_id(configuration().cluster_id, 5)
     commands = {
         2: put,
-        3: RaiseLevel(level=2),
+        3: RaiseLevel(level=level),
         4: put,
-        5: Transaction(ttl_ms=150_000),
+        5: Transaction(ttl_ms=150_000, operations=(put,) if has_key else ()),
         6: put,
-        7: Lock(name=b"heater", lease=5),
+        7: Lock(name=b"heater", lease=lease),
         8: Transaction(ttl_ms=900_000),  # it requests no lock
     }
     store = board(tmp_path / "data", 1, 0)
@@ -354,16 +358,16 @@ def test_locks_in_lost_entries_delay_those_of_the_new_cluster(
             if command is put
             else (EntryKind.EXTENDED, pack_extended)
         )
-        entry = LogEntry(index=index, term=1, kind=kind, command=pack(stamp, command))
+        attribution = UNKNOWN if level == 3 and index > 3 else b""
+        entry = LogEntry(index=index, term=1, kind=kind, command=attribution + pack(stamp, command))
         store.append((batch(entry),))
     store.close()
     break_entry(monkeypatch, failed_index)
     assert run("recover", "--config", str(config(tmp_path)), BEFORE, *MAKE)[0] == 0
     held, machine = read_held_state(RealDisk(), str(tmp_path / "data"))
     assert held.last_index // RECOVERED_INDEX_STEP == 1
-    assert (machine.level, machine.longest_ttl_ms) == (2, 150_000)
-    [pause_us] = machine.lease_ttls().values()
-    assert pause_us >= 150_000_000
+    assert (machine.level, machine.longest_ttl_ms) == (level, 150_000)
+    assert machine.lease_ttls()[machine.all_locks_lease] >= 150_000_000
 
 
 def test_the_only_voter_goes_on_from_its_snapshot_after_a_failed_entry(

@@ -155,7 +155,7 @@ def test_a_watch_is_stale_until_the_event_after_the_missed_changes(cluster, clie
     for name in (b"a1", b"a2"):
         cluster.put(name, b"")
         cluster.run(Transaction(ttl_ms=60_000))
-        cluster.run(Lock(name=name, lease=cluster.index))
+        cluster.run(Lock(name=name, lease=cluster.machine.lease_id(cluster.index)))
     cluster.stale = set()
     for expected in [(1, True), (1, True), (0, False)]:
         event = watch.wait(10)

@@ -7,6 +7,7 @@ from typing import cast
 import msgpack
 import pytest
 
+from raftpi.attribution import NO_KEY
 from raftpi.command import Get, Put, Stamp, pack_command, pack_query
 from raftpi.config.file import check_text
 from raftpi.daemon.client_api import MAX_DURATION_US, ClientRequestHandler, IdentifyTimer
@@ -81,7 +82,7 @@ class Front:
         raise OSError("as if it could not")
 
     def send(self, data: bytes, *, standing: CallerRole = CallerRole.LOCAL) -> None:
-        self.handler.receive(self.socket, [(b"me", data, standing)], self.cluster.now_us)
+        self.handler.receive(self.socket, [(b"me", data, standing, NO_KEY)], self.cluster.now_us)
         self.cluster.advance(self.cluster.boards[self.node_id])
 
     def call(self, request: Request, *, standing: CallerRole = CallerRole.LOCAL) -> Reply:

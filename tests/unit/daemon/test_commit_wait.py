@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from bench.turns.cluster import Board, Cluster
+from raftpi.attribution import NO_KEY
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.health.cluster_health import assess
 from raftpi.transport.client_protocol import CallerRole, CommandRequest, pack_request
@@ -35,7 +36,7 @@ class Links:
         self._put_count += 1
         request = CommandRequest(request_id=self._put_count, command=put(self._put_count))
         self.leader.arrived.append(
-            (b"client", self.leader.named(pack_request(request)), CallerRole.LOCAL)
+            (b"client", self.leader.named(pack_request(request)), CallerRole.LOCAL, NO_KEY)
         )
 
     def run(self, duration_s):

@@ -1,4 +1,4 @@
-"""A state machine of feature level 2 that takes one command after the other."""
+"""A state machine of the newest feature level that takes one command after the other."""
 
 from raftpi.command import Delete, Put, Result, Stamp, pack_command, unpack_result
 from raftpi.coordination import (
@@ -27,11 +27,13 @@ TERM = 5
 class Driver:
     """Gives each command the next index, and a stamp of session 1. The first one has index 2."""
 
-    def __init__(self, election_max_us: int = 0) -> None:
+    def __init__(
+        self, election_max_us: int = 0, *, cluster_id: int = 0, level: int = FEATURE_LEVEL
+    ) -> None:
         self.machine = KeyValueMachine()
-        self.machine.configure(b"", election_max_us)
+        self.machine.configure(b"", election_max_us, cluster_id)
         self.index = 0
-        self.lead(RaiseLevel(level=FEATURE_LEVEL))
+        self.lead(RaiseLevel(level=level))
 
     def stamp(self) -> Stamp:
         return Stamp(1, self.index, self.index, 0)

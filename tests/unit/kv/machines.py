@@ -18,6 +18,7 @@ from raftpi.coordination import (
     is_extended,
     pack_extended,
 )
+from raftpi.kv.leases import unique_id
 from raftpi.kv.snapshot import StateSnapshot
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import MachineSettings, pack_settings
@@ -47,7 +48,9 @@ def commands(draw: st.DrawFn) -> bytes:
 
 # The steps have even indexes, so these are the ids of many leases, and requests for many locks.
 REVISIONS = st.sampled_from([0, 2, 4, 6, 8, 10, 12, 16, 20, 30, 40])
-LEASES = st.sampled_from([4, 6, 8, 10, 12])
+LEASES = st.sampled_from(
+    [lease for index in range(4, 14, 2) for lease in (index, unique_id(0, index))]
+)
 LOCKS = st.sampled_from([b"l", b"lock"])
 CONDITIONS = st.one_of(
     st.builds(ValueIs, key=KEYS, value=st.none() | VALUES),
@@ -121,8 +124,10 @@ STEPS: st.SearchStrategy[list[Step]] = st.lists(
     ),
     max_size=40,
 )
-# The same with commands of level 2, after the level was raised.
-RAISED: Step = (False, pack_extended(None, RaiseLevel(level=FEATURE_LEVEL)))
+# The same with commands of level 2, after the level was raised. A later step may raise it further.
+RAISED = st.sampled_from(
+    [(False, pack_extended(None, RaiseLevel(level=level))) for level in (2, FEATURE_LEVEL)]
+)
 STEPS_OF_LEVEL_2: st.SearchStrategy[list[Step]] = st.lists(
     st.one_of(
         st.tuples(st.just(False), commands()),
@@ -133,7 +138,7 @@ STEPS_OF_LEVEL_2: st.SearchStrategy[list[Step]] = st.lists(
     ),
     min_size=10,
     max_size=40,
-).map(lambda steps: [RAISED, *steps])
+).flatmap(lambda steps: RAISED.map(lambda raised: [raised, *steps]))
 
 
 def do(machine: KeyValueMachine, index: int, step: Step) -> bytes:

@@ -13,6 +13,7 @@ from raftpi.coordination import (
     DeletePrefix,
     EndLease,
     ExpireLeases,
+    Forget,
     Lock,
     LockIsHeld,
     NoLease,
@@ -117,7 +118,7 @@ class Commands:
     def packed(self):
         """Return whether the command is an extended one, and its bytes."""
         choice = self.random.choice
-        kind = self.random.randrange(12)
+        kind = self.random.randrange(13)
         if kind < 3:
             revision = choice((None, None, self.revision()))
             operations = (
@@ -128,7 +129,9 @@ class Commands:
             return False, pack_command(self.stamp(), operations[kind])
         if kind == 3:
             expire = ExpireLeases(term=self.number(TERM), leases=self.some(3, self.lease))
-            return True, pack_extended(None, choice((expire, RaiseLevel(level=self.number(1, 2)))))
+            return True, pack_extended(
+                None, choice((expire, RaiseLevel(level=self.number(1, 2, 3))))
+            )
         makers = (
             lambda: self.transaction(self.number(0), self.number(1, TTL_LIMIT_MS)),
             lambda: self.transaction(self.number(0), self.number(20_000)),
@@ -138,6 +141,7 @@ class Commands:
             lambda: Lock(name=b"a", lease=self.lease()),
             lambda: Unlock(name=b"a", lease=self.lease(), request=self.revision()),
             lambda: EndLease(lease=self.lease(), by_owner=choice((True, False))),
+            lambda: Forget(name=self.name(), is_prefix=choice((True, False))),
         )
         return True, pack_extended(self.stamp(), makers[kind - 4]())
 
@@ -167,15 +171,14 @@ class Commands:
 
     def learn(self, machine):
         """Note the leases and the requests for locks that the last entry has made."""
-        if self.index in machine.lease_ttls():
-            self.leases.append(self.index)
+        self.leases += {self.index, machine.lease_id(self.index)} & machine.lease_ttls().keys()
         locks = machine._leases.locks.values()
         if any(claim.request == self.index for lock in locks for claim in lock.claims):
             self.requests.append(self.index)
 
 
 def first_machine(commands):
-    """Return a new cluster of either level, or one that continues another one."""
+    """Return a new cluster of any level, or one that continues another one."""
     random = commands.random
     limits = MachineSettings(
         session_limit=random.choice((1, 3, 100)), session_window=random.choice((1, 2, 100))
@@ -183,14 +186,15 @@ def first_machine(commands):
     packed = pack_settings(limits)
     machine = KeyValueMachine()
     start = random.choice(("first level", "raised", "raised", "raised", "recovered"))
+    level = random.choice((COORDINATION_LEVEL, FEATURE_LEVEL))
     if start == "raised":
         commands.index = 1
-        machine.apply_extended(1, TERM, pack_extended(None, RaiseLevel(level=COORDINATION_LEVEL)))
+        machine.apply_extended(1, TERM, pack_extended(None, RaiseLevel(level=level)))
     elif start == "recovered":
         commands.index = 1 << 40
         commands.leases.append(commands.index)
         items = [Item(key=b"a", value=b"v", revision=3)]
-        state = LastingState(items=items, revision=3, level=COORDINATION_LEVEL)
+        state = LastingState(items=items, revision=3, level=level)
         machine = restored_from(list(first_blocks(state, commands.index, packed, 0)))
     machine.configure(packed)
     return machine

@@ -17,6 +17,7 @@ from raftpi.coordination import (
     ValueIs,
     pack_extended,
 )
+from raftpi.kv.leases import unique_id
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import MachineSettings, pack_settings
 from tests.unit.kv.extended import Driver
@@ -91,6 +92,9 @@ def test_a_command_with_surplus_bytes_is_refused() -> None:
     assert "malformed" in machine().refusal(packed[:-1] + b"\x05")
 
 
+FREE_LEASE, HOLDING_LEASE = unique_id(0, 2), unique_id(0, 3)
+
+
 @pytest.mark.parametrize(
     "command",
     [
@@ -98,18 +102,18 @@ def test_a_command_with_surplus_bytes_is_refused() -> None:
         Transaction(
             operations=(Put(key=b"new", value=b"value"), Put(key=b"b", value=b"")), ttl_ms=1
         ),
-        Transaction(operations=(Put(key=b"new", value=b"value"),), lease=2),
+        Transaction(operations=(Put(key=b"new", value=b"value"),), lease=FREE_LEASE),
         Transaction(operations=(Delete(key=b"a"), DeletePrefix(prefix=b"b"))),
-        Lock(name=b"lock", lease=2, value=b"value"),
-        Lock(name=b"held", lease=2),
-        Unlock(name=b"held", lease=3, request=4),
-        EndLease(lease=3),
+        Lock(name=b"lock", lease=FREE_LEASE, value=b"value"),
+        Lock(name=b"held", lease=FREE_LEASE),
+        Unlock(name=b"held", lease=HOLDING_LEASE, request=4),
+        EndLease(lease=HOLDING_LEASE),
     ],
 )
 def test_the_state_grows_at_most_by_the_growth_of_a_command(command: ClientCommand) -> None:
     driver = Driver()
-    assert (driver.grant(), driver.grant()) == (2, 3)
-    driver.run(Lock(name=b"held", lease=3))
+    assert (driver.grant(), driver.grant()) == (FREE_LEASE, HOLDING_LEASE)
+    driver.run(Lock(name=b"held", lease=HOLDING_LEASE))
     for key in (b"a", b"b", b"bb"):
         driver.put(key, b"value")
     size_bytes = driver.machine.size_bytes

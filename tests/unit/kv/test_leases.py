@@ -20,8 +20,8 @@ from tests.unit.kv.extended import TERM, Driver
 from tests.unit.kv.machines import blocks_of, restored_from
 
 
-def test_the_id_of_a_lease_is_the_revision_of_its_grant() -> None:
-    driver = Driver(election_max_us=300_001)
+def test_at_level_2_the_id_of_a_lease_is_the_revision_of_its_grant() -> None:
+    driver = Driver(election_max_us=300_001, cluster_id=77, level=2)
     assert driver.run(Transaction(ttl_ms=9_000)) == Changed(revision=2, ttl_ms=9_000)
     # The shortest time to live is five election timeouts.
     assert driver.run(Transaction(ttl_ms=1)) == Changed(revision=3, ttl_ms=1501)
@@ -106,23 +106,35 @@ def test_waiters_get_a_lock_in_their_order() -> None:
         LockRequested(revision=7, token=0),
     ]
     first = LockState(
-        name=b"l", revision=5, token=5, lease=2, request=5, value=b"2", waiting_count=2
+        name=b"l",
+        revision=5,
+        token=5,
+        lease=leases[0],
+        request=5,
+        value=b"%d" % leases[0],
+        waiting_count=2,
     )
     assert driver.lock(b"l") == first
-    assert driver.run(Unlock(name=b"l", lease=2, request=5)) == Changed(revision=8)
+    assert driver.run(Unlock(name=b"l", lease=leases[0], request=5)) == Changed(revision=8)
     second = LockState(
-        name=b"l", revision=8, token=8, lease=3, request=6, value=b"3", waiting_count=1
+        name=b"l",
+        revision=8,
+        token=8,
+        lease=leases[1],
+        request=6,
+        value=b"%d" % leases[1],
+        waiting_count=1,
     )
     assert driver.lock(b"l") == second
-    driver.run(EndLease(lease=3))
-    driver.run(Unlock(name=b"l", lease=4, request=7))
+    driver.run(EndLease(lease=leases[1]))
+    driver.run(Unlock(name=b"l", lease=leases[2], request=7))
     assert driver.lock(b"l") is None
     watched = driver.changes(locks=True)
     assert watched is not None
     assert [(lock.revision, lock.lease) for lock in watched.locks] == [
-        (5, 2),
-        (8, 3),
-        (9, 4),
+        (5, leases[0]),
+        (8, leases[1]),
+        (9, leases[2]),
         (10, 0),
     ]
 

@@ -63,8 +63,8 @@ def test_the_operations_run_in_their_order() -> None:
 def test_nothing_changes_if_a_condition_fails(condition: TransactionCondition, holds: bool) -> None:
     driver = Driver()
     assert driver.put(b"k") == 2
-    assert driver.grant() == 3
-    driver.run(Lock(name=b"lock", lease=3))
+    lease = driver.grant()
+    driver.run(Lock(name=b"lock", lease=lease))
     always = ValueIs(key=b"other", value=None)
     result = driver.run(
         Transaction(conditions=(always, condition), operations=(put(b"new"),), ttl_ms=1)
@@ -74,7 +74,7 @@ def test_nothing_changes_if_a_condition_fails(condition: TransactionCondition, h
     else:
         assert result == ConditionFailed(position=1)
         assert driver.content() == {b"k": b"v"}
-        assert set(driver.machine.lease_ttls()) == {3}
+        assert set(driver.machine.lease_ttls()) == {lease}
 
 
 def test_a_prefix_is_deleted_with_what_the_transaction_has_written_below_it() -> None:
@@ -164,4 +164,4 @@ def test_an_unknown_level_stops_the_node() -> None:
 def test_the_level_never_falls() -> None:
     driver = Driver()
     driver.lead(RaiseLevel(level=1))
-    assert driver.machine.level == 2
+    assert driver.machine.level == FEATURE_LEVEL

@@ -216,7 +216,7 @@ def test_keys_come_with_their_leases_if_these_are_wanted():
     page = driver.machine.state_page(StateRead(**names, after_name=b"", revision=0))
     assert unpack_state_page(pack_watched(page)).keys == expected
     driver.expire(timed)
-    assert driver.machine.changes_since(Watch(**names, after=renewed)).keys[:4] == expected
+    assert driver.machine.changes_since(Watch(**names, after=timed - 2)).keys[:4] == expected
 
 
 def test_all_leases_are_listed_in_pages():

@@ -1,4 +1,4 @@
-"""Clusters of feature level 2, and clients that use their leases, locks and watches."""
+"""Clusters of the newest feature level, and clients that use their leases, locks and watches."""
 
 from raftpi.command import Operation, Put, Stamp, pack_command
 from raftpi.coordination import (
@@ -21,7 +21,7 @@ TTL_US = 2_000_000
 
 
 def new_cluster(seed: int, count: int = 3, *, lease_reads: bool = False) -> VirtualCluster:
-    """Return a cluster in which all nodes use feature level 2."""
+    """Return a cluster in which all nodes use the newest feature level."""
     cluster = VirtualCluster(count, seed=seed, feature_level=FEATURE_LEVEL, lease_reads=lease_reads)
     cluster.elect()
     assert cluster.run_until(lambda: all(n.machine.level == FEATURE_LEVEL for n in cluster.live()))

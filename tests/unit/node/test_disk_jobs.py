@@ -61,6 +61,9 @@ class NotedFile:
 class NotedStore:
     """Stands in for a storage with one complete snapshot."""
 
+    # For the purger, which these tests do not run.
+    _disk = _directory = None
+
     def __init__(self) -> None:
         self.notes: list[str] = []
 

@@ -69,7 +69,9 @@ def test_a_new_cluster_raises_the_level_at_once(count):
     cluster.elect()
     assert cluster.run_until(lambda: levels(cluster) == {FEATURE_LEVEL}, 500_000)
     journal = cluster.boards[1].journal
-    assert len([line for line in journal if line.endswith("uses feature level 2")]) == 1
+    assert (
+        len([line for line in journal if line.endswith(f"uses feature level {FEATURE_LEVEL}")]) == 1
+    )
     assert isinstance(Session(cluster).run(COMMAND), Changed)
 
 
@@ -199,7 +201,11 @@ def test_the_status_says_which_levels_there_are():
     cluster = mixed_cluster(13, 1, 2)
     cluster.run_for_us(FOUNDING_US)
     found = [status_of(node, name="", now_us=cluster.now_us) for node in cluster.live()]
-    assert [(status.level, status.known_level) for status in found] == [(1, 1), (1, 1), (1, 2)]
+    assert [(status.level, status.known_level) for status in found] == [
+        (1, 1),
+        (1, 1),
+        (1, FEATURE_LEVEL),
+    ]
 
 
 def test_a_member_whose_connection_was_lost_for_a_moment_is_not_taken_for_an_old_one():

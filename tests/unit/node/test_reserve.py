@@ -13,6 +13,7 @@ from raftpi.coordination import (
     pack_extended,
 )
 from raftpi.formats.fixed_texts import DATA_LIMIT
+from raftpi.kv.leases import UNIQUE_IDS
 from raftpi.kv.reserve import RESERVED_PREFIX, SMALL_KEY_BYTES
 from raftpi.node import CommandCommitted, QueryAnswered, RequestRejected, reserve
 from raftpi.node.reserve import SESSION_LEASE_COUNT, SHORT_TTL_MS
@@ -154,6 +155,15 @@ def test_idle_leases_run_out_although_their_owners_renew_them(full):
             assert isinstance(renew(full, lease), RequestRejected)
         full.run_for_us(TTL_US // 2)
     hold(Session(full))
+
+
+def test_the_lease_of_a_reserved_key_is_not_taken_for_an_idle_lease(full):
+    program = Session(full)
+    idle = program.grant()
+    of_key = program.run(Transaction(operations=(Put(key=HEATER, value=b""),), ttl_ms=9_000))
+    assert of_key.revision < UNIQUE_IDS <= idle
+    assert isinstance(renew(full, of_key.revision), QueryAnswered)
+    assert "the store is full" in renew(full, idle).reason
 
 
 def test_an_idle_lease_is_renewed_once_there_is_room(full):

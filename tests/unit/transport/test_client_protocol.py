@@ -108,7 +108,7 @@ def test_the_cluster_id_follows_all_other_fields(request_: Request, named: int) 
     for other in (7, None):  # None: a node without data
         assert client_protocol.unpack_request_at(frame, other) == (request_, Addressee.OTHER)
         assert unpack_frequent_requests([frame], other) == [None]
-    assert unpack_frequent_requests([frame], named) == [frequent_request_in(frame)]
+    assert unpack_frequent_requests([frame], named) == [frequent_request_in(frame, named)]
     unnamed = pack_request(request_)
     assert client_protocol.unpack_request_at(unnamed, named) == (request_, Addressee.UNNAMED)
     assert unpack_frequent_requests([unnamed], named) == [None]
@@ -120,16 +120,18 @@ def test_a_probe_counts_as_a_question_who_leads_and_a_watch_does_not(request_id:
     assert not client_protocol.is_discovery(frame_for(replace(WATCH, request_id=request_id), 0))
 
 
-def frequent_request_in(data: bytes) -> tuple[int, int, bytes] | None:
-    """Return what `unpack_frequent_requests` must find, according to `unpack_request`."""
+def frequent_request_in(data: bytes, cluster_id: int) -> tuple[int, int, bytes, bytes] | None:
+    """Return what `unpack_frequent_requests` must find, according to `unpack_request_at`."""
     try:
-        request = unpack_request(data)
+        request, addressee = client_protocol.unpack_request_at(data, cluster_id)
     except ProtocolError:
         return None
+    if addressee is not Addressee.OWN:
+        return None
     if isinstance(request, client_protocol.CommandRequest):
-        return client_protocol.COMMAND_CODE, request.request_id, request.command
+        return client_protocol.COMMAND_CODE, request.request_id, request.command, b""
     if isinstance(request, client_protocol.QueryRequest):
-        return client_protocol.QUERY_CODE, request.request_id, request.query
+        return client_protocol.QUERY_CODE, request.request_id, request.query, b""
     return None
 
 
@@ -147,7 +149,7 @@ def frequent_request_in(data: bytes) -> tuple[int, int, bytes] | None:
     )
 )
 def test_the_fast_path_accepts_the_same_commands_and_queries(frames: list[bytes]) -> None:
-    assert unpack_frequent_requests(frames, 9) == [frequent_request_in(data) for data in frames]
+    assert unpack_frequent_requests(frames, 9) == [frequent_request_in(data, 9) for data in frames]
 
 
 @given(reported)

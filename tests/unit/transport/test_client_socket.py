@@ -5,14 +5,17 @@ from pathlib import Path
 import pytest
 import zmq
 
+from raftpi.attribution import NO_KEY
 from raftpi.errors import StorageFailure
 from raftpi.transport.client_protocol import CallerRole
 from raftpi.transport.client_socket import (
+    ANYBODY,
     ClientFrame,
     ClientSocket,
-    RoleOf,
+    Sender,
+    SenderOf,
     is_loopback,
-    role_by_address,
+    sender_by_address,
 )
 from raftpi.transport.sockets import CLIENT_HEARTBEAT_IVL_MS, CLIENT_HWM, Context
 from tests.support.waiting import wait_for
@@ -43,8 +46,8 @@ def test_each_client_gets_the_reply_to_its_request(context: Context) -> None:
     ann, bob = dealer(context, client_socket.endpoint), dealer(context, client_socket.endpoint)
     ann.send(b"from ann")
     bob.send(b"from bob")
-    for identity, data, standing in receive_count(client_socket, 2):
-        assert standing is CallerRole.OPEN
+    for identity, data, standing, key in receive_count(client_socket, 2):
+        assert (standing, key) == (CallerRole.OPEN, NO_KEY)
         assert client_socket.send([(identity, b"to " + data[5:])]) == []
     assert ann.poll(5000)
     assert ann.recv() == b"to ann"
@@ -52,24 +55,24 @@ def test_each_client_gets_the_reply_to_its_request(context: Context) -> None:
     assert bob.recv() == b"to bob"
 
 
-@pytest.mark.parametrize("standing", [CallerRole.OPEN, role_by_address])
+@pytest.mark.parametrize("sender", [ANYBODY, sender_by_address])
 def test_messages_of_several_parts_are_counted_and_dropped(
-    context: Context, standing: CallerRole | RoleOf
+    context: Context, sender: Sender | SenderOf
 ) -> None:
-    client_socket = ClientSocket(context, bind=ANY_PORT, role=standing)
+    client_socket = ClientSocket(context, bind=ANY_PORT, sender=sender)
     client = dealer(context, client_socket.endpoint)
     client.send_multipart([b"", b"x"])
     client.send_multipart([b"a", b"b", b"c"])
     client.send(b"sound")
-    assert [data for _, data, _ in receive_count(client_socket, 1)] == [b"sound"]
+    assert [data for _, data, _, _ in receive_count(client_socket, 1)] == [b"sound"]
     assert client_socket.counters()["requests malformed"] == 2
 
 
-@pytest.mark.parametrize("standing", [CallerRole.OPEN, role_by_address])
+@pytest.mark.parametrize("sender", [ANYBODY, sender_by_address])
 def test_is_drained_is_true_only_after_an_empty_receive(
-    context: Context, standing: CallerRole | RoleOf
+    context: Context, sender: Sender | SenderOf
 ) -> None:
-    client_socket = ClientSocket(context, bind=ANY_PORT, role=standing)
+    client_socket = ClientSocket(context, bind=ANY_PORT, sender=sender)
     client = dealer(context, client_socket.endpoint)
     client.send_multipart([b"a", b"b"])  # malformed, but it counts
     client.send(b"sound")
@@ -92,7 +95,7 @@ def test_malformed_messages_count_towards_the_limit_of_receive(context: Context)
     )
     malformed = client_socket.counters()["requests malformed"]
     assert malformed == 1
-    assert [data for _, data, _ in wait_for(lambda: client_socket.receive(10))] == [b"sound"]
+    assert [data for _, data, _, _ in wait_for(lambda: client_socket.receive(10))] == [b"sound"]
 
 
 @pytest.mark.parametrize("scheme", ["tcp", "ipc"])
@@ -100,14 +103,14 @@ def test_a_program_on_this_machine_has_the_local_role(
     context: Context, scheme: str, tmp_path: Path
 ) -> None:
     endpoint = ANY_PORT if scheme == "tcp" else f"ipc://{tmp_path}/client_socket"
-    client_socket = ClientSocket(context, bind=endpoint, role=role_by_address)
+    client_socket = ClientSocket(context, bind=endpoint, sender=sender_by_address)
     client = dealer(context, client_socket.endpoint)
     client.send(b"x")
-    [(_, data, standing)] = wait_for(
+    [(_, data, standing, key)] = wait_for(
         lambda: client_socket.receive(10), [client_socket.receiving_socket]
     )
     assert data == b"x"
-    assert standing is CallerRole.LOCAL
+    assert (standing, key) == (CallerRole.LOCAL, NO_KEY)
 
 
 @pytest.mark.parametrize(
@@ -132,9 +135,7 @@ def test_replies_to_clients_that_are_gone_are_counted(context: Context) -> None:
     client_socket = ClientSocket(context, bind=ANY_PORT)
     client = dealer(context, client_socket.endpoint)
     client.send(b"x")
-    [(identity, _, _)] = wait_for(
-        lambda: client_socket.receive(10), [client_socket.receiving_socket]
-    )
+    [(identity, *_)] = wait_for(lambda: client_socket.receive(10), [client_socket.receiving_socket])
     client.close(linger=0)
     wait_for(lambda: client_socket.send([(identity, b"answer")]))
     assert client_socket.send([(b"nobody", b"answer")]) == [(b"nobody", b"answer")]
@@ -147,9 +148,7 @@ def test_a_client_that_does_not_read_fills_a_bounded_queue(context: Context) -> 
     client.setsockopt(zmq.RCVHWM, 1)
     client.connect(client_socket.endpoint)
     client.send(b"x")
-    [(identity, _, _)] = wait_for(
-        lambda: client_socket.receive(10), [client_socket.receiving_socket]
-    )
+    [(identity, *_)] = wait_for(lambda: client_socket.receive(10), [client_socket.receiving_socket])
     sent_count = 0
     while not client_socket.counters()["replies dropped"]:
         assert not client_socket.send([(identity, bytes(64 * 1024))])  # it has not gone

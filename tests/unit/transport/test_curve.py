@@ -5,8 +5,9 @@ from collections.abc import Callable, Iterator
 import pytest
 import zmq
 
+from raftpi.attribution import pack_key
 from raftpi.transport.client_protocol import CallerRole
-from raftpi.transport.client_socket import ClientFrame, ClientSocket, role_by_key
+from raftpi.transport.client_socket import ClientFrame, ClientSocket, sender_by_key
 from raftpi.transport.curve import (
     REPORT_LIMIT_COUNT,
     Credentials,
@@ -40,7 +41,7 @@ class EncryptedNode:
         self.client_socket = ClientSocket(
             context,
             bind=ANY_PORT,
-            role=role_by_key(lambda: self.credentials),
+            sender=sender_by_key(lambda: self.credentials),
             credentials=self.credentials,
         )
         self.peers = PeerSockets(
@@ -98,10 +99,16 @@ def first_request(encrypted: EncryptedNode) -> ClientFrame:
 
 
 @pytest.mark.parametrize(
-    ("who", "standing"), [("admin", CallerRole.ADMIN), ("ordinary", CallerRole.ORDINARY)]
+    ("who", "standing", "name"),
+    [("admin", CallerRole.ADMIN, "anna"), ("ordinary", CallerRole.ORDINARY, "bob")],
 )
-def test_a_trusted_client_has_the_role_of_its_key(
-    encrypted: EncryptedNode, keys: Keys, other_context: Context, who: str, standing: CallerRole
+def test_a_trusted_client_has_the_role_and_name_of_its_key(
+    encrypted: EncryptedNode,
+    keys: Keys,
+    other_context: Context,
+    who: str,
+    standing: CallerRole,
+    name: str,
 ) -> None:
     client = connect_client(
         other_context,
@@ -110,7 +117,7 @@ def test_a_trusted_client_has_the_role_of_its_key(
         encrypted.credentials.own.public,
     )
     identity, *rest = first_request(encrypted)
-    assert rest == [b"request", standing]
+    assert rest == [b"request", standing, pack_key(name, is_admin=who == "admin")]
     assert encrypted.client_socket.send([(identity, b"reply")]) == []
     assert client.poll(5000)
     assert client.recv() == b"reply"
@@ -351,7 +358,7 @@ def test_without_an_authenticator_all_connections_are_refused(
     """By default, libzmq would accept any key then; the enforced domain prevents that."""
     credentials = keys.of(1)
     client_socket = ClientSocket(
-        context, bind=ANY_PORT, role=role_by_key(lambda: credentials), credentials=credentials
+        context, bind=ANY_PORT, sender=sender_by_key(lambda: credentials), credentials=credentials
     )
     watched: Socket = other_context.socket(zmq.DEALER)
     events = ConnectionMonitor(other_context, watched, watch_failures=True)

@@ -8,8 +8,12 @@ from starlette.testclient import TestClient
 from raftpi.command import Delete, Put
 from raftpi.coordination import EndLease, Transaction
 from raftpi.errors import Refused, Timeout
+from raftpi.kv.leases import unique_id
 from raftpi.web import kv_api
-from tests.support.fake_cluster import FakeCluster
+from tests.support.fake_cluster import CLUSTER_ID, FakeCluster
+
+# The id of a lease without keys that the first command of a test grants.
+FIRST_LEASE = unique_id(CLUSTER_ID, 11)
 
 
 def test_a_transaction_runs_all_operations_or_none(http: TestClient) -> None:
@@ -55,9 +59,9 @@ def test_everything_that_writes_to_the_log_is_traced(
     monkeypatch.setattr(kv_api, "note_write", lambda *write: traced.append(write))
     cluster.publish_healthy()
     assert http.put("/v1/kv/a", content=b"1").status_code == 200
-    assert http.post("/v1/leases", json={"ttl_s": 10}).status_code == 200
-    assert http.post("/v1/locks/door", json={"lease": 12}).status_code == 200
-    assert http.post("/v1/leases/12/renew").status_code == 200
+    lease = http.post("/v1/leases", json={"ttl_s": 10}).json()["lease"]
+    assert http.post("/v1/locks/door", json={"lease": lease}).status_code == 200
+    assert http.post(f"/v1/leases/{lease}/renew").status_code == 200
     assert traced == [(11, 3), (12, 3), (13, 3)]
 
 
@@ -113,14 +117,14 @@ def test_the_query_gives_a_lease(cluster, http, method, path):
 
 @WRITES
 def test_a_wrong_time_to_live_or_lease_is_refused(http, method, path):
-    assert http.post("/v1/leases", json={"ttl_s": 10}).json()["lease"] == 11
+    assert http.post("/v1/leases", json={"ttl_s": 10}).json()["lease"] == FIRST_LEASE
     for query in (
         *(
             f"{name}={text}"
             for name in ("ttl", "ttl_s", "lease")
             for text in ("", "0", "0s", "-1", "soon", "NaN", "inf", "1e999", "9" * 5000)
         ),
-        *("lease=1.5", "ttl=5s&ttl_s=6", "ttl=5s&lease=11", "ttl_s=5&lease=11"),
+        *("lease=1.5", "ttl=5s&ttl_s=6", "ttl=5s&lease={FIRST_LEASE}", "ttl_s=5&lease=11"),
         *("ttl_ms=5000", "TTL=5s", "tll=60s", "ttl=5s&ttl=6s"),
     ):
         refused = http.request(method, f"{path}?{query}", json=SET_K)
@@ -156,10 +160,10 @@ def test_a_text_command_does_not_pretend_that_its_key_expires(http):
 
 
 def test_a_time_to_live_together_with_a_lease_is_refused(cluster, http):
-    assert http.post("/v1/leases?ttl=5s").json()["lease"] == 11
+    assert http.post("/v1/leases?ttl=5s").json()["lease"] == FIRST_LEASE
     for path in ("/v1/leases", "/v1/locks/door"):
-        assert http.post(f"{path}?ttl=5s&lease=11").status_code == 400
-        assert http.post(f"{path}?ttl_s=5", json={"lease": 11}).status_code == 400
+        assert http.post(f"{path}?ttl=5s&lease={FIRST_LEASE}").status_code == 400
+        assert http.post(f"{path}?ttl_s=5", json={"lease": FIRST_LEASE}).status_code == 400
     assert cluster.client.index == 11
 
 
@@ -172,19 +176,25 @@ def test_the_description_promises_all_fields_of_a_grant(http: TestClient) -> Non
 
 def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestClient) -> None:
     granted = http.post("/v1/leases", json={"ttl_s": 10}).json()
-    assert (granted["lease"], granted["ttl_s"]) == (11, 10)
-    key = {"operations": [{"op": "set", "key": "boards/pi1", "value": "here"}], "lease": 11}
+    assert (granted["lease"], granted["ttl_s"]) == (FIRST_LEASE, 10)
+    key = {
+        "operations": [{"op": "set", "key": "boards/pi1", "value": "here"}],
+        "lease": FIRST_LEASE,
+    }
     assert http.post("/v1/transaction", json=key).status_code == 200
-    assert http.post("/v1/leases/11/renew").json() == {"outcome": "renewed"}
-    assert cluster.client.renewed == [11]
-    assert http.post("/v1/leases/11/expire").json() == {"outcome": "committed", "left_s": 2.5}
-    assert http.delete("/v1/leases/11").json()["count"] == 1
+    assert http.post(f"/v1/leases/{FIRST_LEASE}/renew").json() == {"outcome": "renewed"}
+    assert cluster.client.renewed == [FIRST_LEASE]
+    assert http.post(f"/v1/leases/{FIRST_LEASE}/expire").json() == {
+        "outcome": "committed",
+        "left_s": 2.5,
+    }
+    assert http.delete(f"/v1/leases/{FIRST_LEASE}").json()["count"] == 1
     assert http.get("/v1/kv/boards/pi1").status_code == 404
     for gone in (
-        http.post("/v1/leases/11/renew"),
-        http.post("/v1/leases/11/expire"),
-        http.delete("/v1/leases/11"),
-        http.post("/v1/locks/heater", json={"lease": 11}),
+        http.post(f"/v1/leases/{FIRST_LEASE}/renew"),
+        http.post(f"/v1/leases/{FIRST_LEASE}/expire"),
+        http.delete(f"/v1/leases/{FIRST_LEASE}"),
+        http.post("/v1/locks/heater", json={"lease": FIRST_LEASE}),
         http.post("/v1/transaction", json=key),
         http.post("/v1/leases/x/renew"),
         http.delete("/v1/leases/0"),
@@ -194,7 +204,7 @@ def test_a_lease_is_granted_renewed_and_ended(cluster: FakeCluster, http: TestCl
 
 def test_a_renewal_without_an_answer_is_no_loss(cluster: FakeCluster, http: TestClient) -> None:
     cluster.client.failure = Timeout("no answer")
-    assert http.post("/v1/leases/11/renew").status_code == 504
+    assert http.post(f"/v1/leases/{FIRST_LEASE}/renew").status_code == 504
 
 
 def test_a_lock_goes_to_the_next_lease(http: TestClient) -> None:

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.command import Put
+from raftpi.command import Delete, Put
 from raftpi.coordination import Lock, Transaction
 from raftpi.errors import RaftpiError, Refused, Timeout
+from raftpi.kv.leases import unique_id
 from raftpi.one_board.report.lock_reads import Holders
 from raftpi.web import live_data, token_guard
-from tests.support.fake_cluster import drill_state
+from tests.support.fake_cluster import CLUSTER_ID, drill_state
 from tests.unit.web.guarded import USERS, GuardedGateway
 from tests.unit.web.test_watches import settle
 
@@ -24,7 +25,8 @@ READ = READ_ALL | {"reader", "writer"}
 WRITE = WRITE_ALL | {"writer"}
 WRITE_ANYWHERE = WRITE | {"other"}
 
-KEY_LEASE, LOCK_LEASE, LOCK_REQUEST, MIXED_LEASE, EMPTY_LEASE = 11, 12, 13, 14, 15
+KEY_LEASE, LOCK_REQUEST, MIXED_LEASE = 11, 13, 14
+LOCK_LEASE, EMPTY_LEASE = unique_id(CLUSTER_ID, 12), unique_id(CLUSTER_ID, 15)
 SET = {"op": "set", "key": "attic/a", "value": "2"}
 SET_GARDEN = {"op": "set", "key": "garden/a", "value": "2"}
 
@@ -101,6 +103,25 @@ ROUTES = {
         ("/v1/transaction", {"conditions": [{"key": "safe/pin", "revision": 1}]}, WRITE_ALL),
         ("/v1/transaction", {"conditions": [{"lock": "safe/door", "token": 1}]}, WRITE_ALL),
     ],
+    "GET /v1/history/{key:path}": [
+        ("/v1/history/attic/old", None, WRITE),
+        ("/v1/history/safe/pin", None, WRITE_ALL),
+    ],
+    "GET /v1/history": [
+        ("/v1/history?prefix=attic/", None, WRITE),
+        ("/v1/history?prefix=attic", None, WRITE_ALL),
+        ("/v1/history", None, WRITE_ALL),
+    ],
+    "POST /v1/revert/{key:path}": [
+        ("/v1/revert/attic/old", None, WRITE),
+        ("/v1/revert/attic/old?dry_run=true", None, WRITE),
+    ],
+    "POST /v1/revert": [
+        ("/v1/revert?prefix=attic/&to=16", None, WRITE),
+        ("/v1/revert?prefix=attic&to=16&dry_run=true", None, WRITE_ALL),
+    ],
+    "POST /v1/forget/{key:path}": [("/v1/forget/attic/old", None, ADMIN)],
+    "POST /v1/forget": [("/v1/forget?prefix=attic/", None, ADMIN)],
     "POST /v1/leases": [("/v1/leases?ttl=10s", None, WRITE_ANYWHERE)],
     "POST /v1/leases/{lease}/renew": [
         (f"/v1/leases/{KEY_LEASE}/renew", None, WRITE),
@@ -146,6 +167,10 @@ def filled(directory: Path) -> GuardedGateway:
         Transaction(ttl_ms=10_000, operations=mixed),
         Transaction(ttl_ms=10_000),
         Lock(name=b"safe/door", lease=MIXED_LEASE),
+        Transaction(
+            operations=(Put(key=b"attic/old", value=b"1"), Put(key=b"safe/old", value=b"1"))
+        ),
+        Transaction(operations=(Delete(key=b"attic/old"), Delete(key=b"safe/old"))),
     ):
         gateway.client.run(command)
     return gateway

@@ -695,12 +695,13 @@ def test_the_dashboard_follows_keys_and_locks(
         assert changed["rows"] == [row | {"shown": "size"}]
         assert changed["deleted"] == [1]
         client.run(Transaction(ttl_ms=2000))
-        client.run(Lock(name=b"heater", lease=13, value=b"pi1"))
+        lease = client.machine.lease_id(client.index)
+        client.run(Lock(name=b"heater", lease=lease, value=b"pi1"))
         [locked] = await next_events(dashboard, "locks")
         assert locked["rows"] == [
             {"id": 1, "name": "heater", "holder": "pi1", "token": 14, "waiting": 0}
         ]
-        client.run(ExpireLeases(term=1, leases=(13,)))
+        client.run(ExpireLeases(term=1, leases=(lease,)))
         [released] = await next_events(dashboard, "locks")
         assert released["deleted"] == [1]
         # Another one begins with the same rows, and with the last one the watch ends.
