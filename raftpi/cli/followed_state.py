@@ -11,6 +11,7 @@ from raftpi.system.permissions import Permissions
 VERSION = 1
 # Whoever may write the directory can forge a record, which must not give a file the setuid bit.
 MODE_BITS = 0o777
+MAX_ID = 2**32 - 1
 
 
 class Source(NamedTuple):
@@ -84,7 +85,7 @@ def unpack_record(data: bytes) -> DirectoryRecord:
             list(map(_name, document["writes"])),
             {_name(name): _checksum(written) for name, written in document["removals"].items()},
         )
-    except (AttributeError, KeyError, TypeError) as error:
+    except (AttributeError, KeyError, OverflowError, RecursionError, TypeError) as error:
         raise ValueError("a field is missing, or has a wrong type") from error
 
 
@@ -109,6 +110,8 @@ def _checksum(row: Any) -> Checksum:
 
 
 def _permissions(uid: int, gid: int, mode: int, acl: str | None) -> Permissions:
+    if not (0 <= uid <= MAX_ID and 0 <= gid <= MAX_ID):
+        raise ValueError(f"no file can have the owner {uid}:{gid}")
     return Permissions(
         int(uid), int(gid), mode & MODE_BITS, None if acl is None else bytes.fromhex(acl)
     )

@@ -359,6 +359,8 @@ def test_no_file_changes_under_the_reload_of_a_killed_command(site):
     [
         ({"version": 2}, NewerVersion),
         ({"files": None}, Refused),
+        ({"removals": {"a": [1e999, 0]}}, Refused),
+        ({"permissions": {"a": [2**64, 0, 0, None]}}, Refused),
         ({"removals": {"../outside": [0, 0]}}, Refused),
     ],
 )
