@@ -14,7 +14,6 @@ from tests.deployment.boards.board_cluster import BoardCluster
 from tests.deployment.boards.deployment import Deployment
 from tests.deployment.boards.owner import Owner
 from tests.deployment.boards.services import is_active, journal
-from tests.integration.compatibility.versions import RELEASES
 from tests.support.receiver import requests
 from tests.support.waiting import wait_until
 
@@ -131,7 +130,7 @@ def fail_and_return(owner: Owner, log: Path) -> None:
 
 def test_each_failure_gives_one_message_and_an_upgrade_none(bench: Bench, tmp_path: Path) -> None:
     deployment, log = Deployment(bench, tmp_path, "wifi"), tmp_path / "requests"
-    owner = Owner(BoardCluster(bench, deployment, tmp_path), tmp_path, RELEASES[-1])
+    owner = Owner(BoardCluster(bench, deployment, tmp_path), tmp_path)
     words = [layout.HOST_ADDRESS, PORT, str(log)]
     with running(deployment.python_command("tests.support.receiver", words), tmp_path / "log"):
         install(owner, log)
@@ -139,7 +138,7 @@ def test_each_failure_gives_one_message_and_an_upgrade_none(bench: Bench, tmp_pa
         upgrade(owner, log)
         fail_and_return(owner, log)
         board = bench.boards()[0]
-        variables = json.dumps(VARIABLES | {"raftpi_wheel": str(owner.old_wheel)})
+        variables = json.dumps(VARIABLES | {"raftpi_wheel": str(owner.new_wheel)})
         owner.play("upgrade.yml", "--limit", board.name, "-e", variables)
         assert is_active(board, TIMER)
     owner.play("uninstall.yml", "-e", "raftpi_board=all")
