@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from raftpi.config.file import Config
-from raftpi.coordination import StateRead
+from raftpi.coordination import RESERVED_PREFIX, StateRead
 from raftpi.daemon.listeners import open_keyring
 from raftpi.errors import ConfigurationError
 from raftpi.formats.units import shown_bytes
@@ -13,7 +13,6 @@ from raftpi.health.board_problems import DOCTOR
 from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
 from raftpi.health.lock_pause import waiting_problem
 from raftpi.health.problem_kinds import Kind
-from raftpi.kv.reserve import RESERVED_PREFIX
 from raftpi.node import Node
 from raftpi.status import ProblemStatus
 from raftpi.system.mounts import MOUNTINFO, Mount, device_number, find_mount

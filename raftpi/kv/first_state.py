@@ -45,7 +45,7 @@ class ExpiringItem(Item):
 
 
 def kept_item(found: KeyChange) -> Item | None:
-    """Return what a new cluster keeps of a key: nothing if a program renews its lease."""
+    """Return what a new cluster keeps of a key: nothing if it was written with a lease."""
     key, value, revision = found.key, found.value, found.revision
     if value is None:
         return None

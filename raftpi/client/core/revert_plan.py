@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 
 from raftpi.command import Delete, Put
-from raftpi.coordination import TRANSACTION_COUNT, RevisionIs, Transaction
+from raftpi.coordination import RESERVED_PREFIX, TRANSACTION_COUNT, RevisionIs, Transaction
 from raftpi.errors import Refused
 from raftpi.history import ChangeKind, HistoryPage, KeyHistory, RevertedKey
-from raftpi.kv.reserve import RESERVED_PREFIX
 from raftpi.text import named_keys
 
 # Each key needs a condition and an operation.

@@ -4,6 +4,7 @@ import pytest
 
 from raftpi.command import CompareAndSwap, Delete, Put
 from raftpi.coordination import (
+    RESERVED_PREFIX,
     Changed,
     Lock,
     LockIsHeld,
@@ -14,7 +15,7 @@ from raftpi.coordination import (
 )
 from raftpi.formats.fixed_texts import DATA_LIMIT
 from raftpi.kv.leases import UNIQUE_IDS
-from raftpi.kv.reserve import RESERVED_PREFIX, SMALL_KEY_BYTES
+from raftpi.kv.reserve import SMALL_KEY_BYTES
 from raftpi.node import CommandCommitted, QueryAnswered, RequestRejected, reserve
 from raftpi.node.reserve import SESSION_LEASE_COUNT, SHORT_TTL_MS
 from raftpi.one_board import PREFIX
