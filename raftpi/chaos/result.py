@@ -216,7 +216,7 @@ def _draw_figures(verdict: Mapping[str, Any] | None) -> list[str]:
     for number, (value, name) in enumerate(facts):
         left = _LEFT + number * (_RIGHT - _LEFT) / len(facts)
         parts.append(_text(left, 232, min(44, 360 // len(value)), _INK, value, weight=700))
-        parts.append(_text(left, 260, 17, _PALE, name))
+        parts.append(_text(left, 260, 15, _PALE, name))
     return parts
 
 

@@ -49,6 +49,12 @@ def test_a_reader_gets_no_buttons_for_a_drill(chromium, site):
     expect(reader.drill).to_contain_text("the network splits")
     expect(reader.drill.get_by_role("button")).to_have_count(0)
     admin.expect_healthy()
+    admin.page.goto(admin.drill.locator("img").get_attribute("src"))
+    gap, writes = (
+        admin.page.get_by_text(text, exact=True).bounding_box()
+        for text in ("longest gap between writes", "confirmed writes")
+    )
+    assert gap["x"] + gap["width"] < writes["x"], "the captions of the diagram overlap"
     reader.visit.close()
     admin.visit.close()
 
