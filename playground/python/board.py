@@ -6,13 +6,14 @@ this module also runs without a browser.
 """
 
 import logging
+import time
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Protocol
 
 from playground.python.page_disk import Changes, PageDisk, PageDiskQueue
 from raftpi import __version__
-from raftpi.attribution import NO_KEY
+from raftpi.attribution import NO_KEY, pack_date
 from raftpi.config.file import check_text
 from raftpi.daemon.counting_journal import CountingJournal
 from raftpi.daemon.fault_injection import FaultInjector
@@ -137,6 +138,14 @@ class HostHandler(logging.Handler):
         self._log(record.levelname.lower(), record.getMessage())
 
 
+class PageLoop(Loop):
+    """The daemon's loop, with the browser's clock for the history of keys."""
+
+    def use_browser_clock(self) -> None:
+        """Give changes the browser's time. It counts as right: the user reads the same clock."""
+        self._client_handler.date = lambda: pack_date(time.time(), True)  # noqa: TID251
+
+
 class Board:
     """One node. Store `take_changes` first, then call `begin`, and then `turn` again and again."""
 
@@ -185,7 +194,7 @@ class Board:
             random=Random(SYSTEM_RANDOM.getrandbits(64)),
             disk=self._disk,
         )
-        self._loop = Loop(
+        self._loop = PageLoop(
             config=config,
             node=node,
             disk_queue=self._disk_queue,
@@ -197,6 +206,7 @@ class Board:
             faults=self._faults,
             clock_us=clock.now_us,
         )
+        self._loop.use_browser_clock()
         self._disk_queue.run(())  # starts the maintenance that recovery has left
 
     # --- what arrives -----------------------------------------------------------------------

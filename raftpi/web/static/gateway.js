@@ -46,6 +46,10 @@ export class PageElement extends HTMLElement {
     redraw();
   }
 
+  disconnectedCallback() {
+    elements.delete(this);
+  }
+
   draw() {
     render(this.view(), this, { host: this });
     this.afterDraw?.();

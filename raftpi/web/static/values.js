@@ -3,9 +3,16 @@ import { html, state } from './gateway.js';
 
 const percentEncoded = (byte) => `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
 
-/** Return a name as one part of a URL, exactly as in the field `key` of the table's rows. */
-export const encodeKey = (name) => [...new TextEncoder().encode(name)]
+const encodeBytes = (bytes) => [...bytes]
   .map((byte) => (/[\w.~-]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : percentEncoded(byte))).join('');
+
+export const fromBase64 = (text) => Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
+
+/** Return a name as one part of a URL, exactly as in the field `key` of the table's rows. */
+export const encodeKey = (name) => encodeBytes(new TextEncoder().encode(name));
+
+/** Return the key of an entry of the HTTP API in the same way. */
+export const keyOf = ({ key, key_base64: bytes }) => (key === null ? encodeBytes(fromBase64(bytes)) : encodeKey(key));
 
 /** Whether the user may write a key, which is given as in a URL. */
 export function mayWrite(key) {

@@ -17,6 +17,9 @@ class Editor:
         self.names = self.keys.get_by_role("rowheader")
         self.filter = page.get_by_role("searchbox")
         self.dialog = page.get_by_role("dialog")
+        self.changes = self.keys.get_by_role("list", name="Recent changes").get_by_role("listitem")
+        self.author = self.dialog.locator(".author")
+        self.earlier = self.dialog.get_by_role("list", name="Earlier values")
         self.present = self.dialog.locator("figure")
         self.field = self.dialog.get_by_role("textbox", name="value")
 

@@ -88,6 +88,17 @@ def test_repeated_taps_answer_no_question(open_editor, client, button, answer):
     assert values(client) == {"mode": "off"}
 
 
+def test_a_double_click_on_cancel_presses_nothing_behind_the_dialog(open_editor, client):
+    client.put("mode", "eco")
+    editor = open_editor()
+    editor.open("mode")
+    editor.press("Cancel")
+    editor.button("mode").hover()
+    editor.page.mouse.down(click_count=2)
+    editor.page.mouse.up(click_count=2)
+    assert not editor.dialog.is_visible()
+
+
 def test_escape_asks_before_it_discards_a_typed_value(open_editor, client):
     client.put("mode", "eco")
     editor = open_editor()

@@ -117,6 +117,27 @@ def test_what_was_confirmed_survives_the_leader_and_a_reload(visit: Visit) -> No
     assert set(keys) == {*before, *after}
 
 
+def change_a_key_and_put_it_back(page) -> None:
+    editor = Editor(page)
+    page.get_by_role("button", name="SET mode eco").click()
+    editor.open("mode").fill("boost")
+    editor.press("Save")
+    expect(editor.button("mode")).to_have_text("boost")
+    editor.open("mode")
+    expect(editor.author).to_have_text(re.compile(r"Changed by .* today at \d\d:\d\d\.$"))
+    editor.earlier.get_by_role("button", name="eco").click()
+    editor.press("Save")
+    expect(editor.button("mode")).to_have_text("eco")
+    editor.open("mode")
+    expect(editor.earlier).to_contain_text("boost")
+    editor.press("Delete")
+    editor.press("Yes, delete")
+    editor.expect_result("committed", "Deleted")
+    editor.keys.get_by_text("Recent changes").click()
+    editor.changes.get_by_role("button", name="Put back").click()
+    editor.expect_result("committed", "Saved")
+
+
 @pytest.mark.parametrize("display", soak_except(["phone"], DISPLAYS))
 def test_a_visitor_kills_the_leader_and_reads_what_happens(
     visit: Visit, display: str, tmp_path: Path
@@ -141,11 +162,7 @@ def test_a_visitor_kills_the_leader_and_reads_what_happens(
     expect(page.get_by_role("region", name="Keys")).to_contain_text("There are no keys yet")
     page.screenshot(path=tmp_path / f"{display}-back.png")
     if display == "phone":
-        editor = Editor(page)
-        page.get_by_role("button", name="SET mode eco").click()
-        editor.open("mode").fill("boost")
-        editor.press("Save")
-        expect(editor.button("mode")).to_have_text("boost")
+        change_a_key_and_put_it_back(page)
     if display == "dark":
         # The sentence follows faults that come by other ways.
         page.get_by_text("Cut the network in two").click()

@@ -6,6 +6,7 @@ const QUIET_MS = 700;
 
 let timer = 0; // runs until the buttons take an answer
 let isPressEarly = false;
+let wasClickInDialog = false;
 
 /** Take no answer until the user has pressed nothing for a moment. Call it for a new question. */
 export function delayAnswers() {
@@ -30,6 +31,16 @@ function noteKey(event) {
   notePress();
 }
 
+/** The second half of a double click must not hit what the first half has uncovered or opened. */
+function noteClick(event) {
+  const isInDialog = event.target.closest('dialog') !== null;
+  if (event.detail < 2) wasClickInDialog = isInDialog;
+  if (isInDialog === wasClickInDialog) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+addEventListener('click', noteClick, { capture: true });
 addEventListener('pointerdown', notePress, { capture: true });
 addEventListener('keydown', noteKey, { capture: true });
 

@@ -3,6 +3,7 @@ import { html, PageElement } from '../gateway.js';
 import { delayAnswers } from './answers.js';
 import { Edit } from './edit.js';
 import { fieldText, formView } from './form.js';
+import { mayPutBack, putBack } from './history.js';
 import { messagesView, removeMessage, removeSuccesses, showMessage } from './messages.js';
 import { isQuestion } from './states.js';
 import { exists, isSameValue, MISSING } from './store.js';
@@ -89,6 +90,14 @@ class Editor extends PageElement {
   /** Return what the message of a closed `Edit` offers, if anything. */
   #actionAfter(edit) {
     const { stored, name, original, result } = edit;
+    const { replaced } = result;
+    if (replaced && !exists(result.wanted) && !replaced.expiry && mayPutBack(stored.key)) {
+      const undo = () => {
+        focusKeys();
+        putBack(edit, { key: stored.key, name, entry: replaced });
+      };
+      return { label: 'Undo', run: undo };
+    }
     if (['pending', 'committed'].includes(result.outcome)) return undefined;
     const run = () => {
       removeMessage(edit);

@@ -1,5 +1,6 @@
 // One use of the editor, from opening a key until its last write has ended. It draws nothing.
 import { encodeKey, endsOf, mayWrite, nameOf, textOf } from '../values.js';
+import { KeyHistory } from './history.js';
 import { stateAfter } from './states.js';
 import { entryWith, exists, isSameValue, MISSING, StoredKey } from './store.js';
 
@@ -19,6 +20,8 @@ export function whyNoText(entry) {
 export class Edit {
   /** The `StoredKey`. For a new key, it is null until the user saves it under its present name. */
   stored = null;
+  /** The `KeyHistory` of `stored`. */
+  history = null;
   /** The entry with which the user began, or null while it is loading. */
   original;
   /** The typed value, with the line ending of the stored one. */
@@ -26,6 +29,8 @@ export class Edit {
   /** Of the last write: `{ outcome, detail, wanted, replaced }`, also with the outcome pending. */
   result = null;
   #lineEnding = '\n';
+  /** The value whose spaces and line breaks at the ends need no question. */
+  #model = '';
   #onChange;
 
   /**
@@ -67,7 +72,7 @@ export class Edit {
 
   /** The typed value without the spaces and line breaks that the user has added at its ends. */
   get withoutNewEnds() {
-    const [before, typed] = [endsOf(this.original.value), endsOf(this.value)];
+    const [before, typed] = [endsOf(this.#model), endsOf(this.value)];
     const [start, end] = ['start', 'end'].map((side) =>
       typed[side].includes(before[side]) ? before[side] : '',
     );
@@ -98,6 +103,7 @@ export class Edit {
     if (!this.allows('type')) return;
     if (value.includes('\n')) this.#lineEnding = lineEnding(value);
     this.value = value;
+    this.#model = value;
     this.send('type');
   }
 
@@ -108,6 +114,7 @@ export class Edit {
     this.name = text.trim();
     this.stored?.stop();
     this.stored = null;
+    this.history = null;
     this.result = null;
     this.send('type');
   }
@@ -145,17 +152,20 @@ export class Edit {
     this.original = original;
     if (!original || whyNoText(original)) return;
     this.value = original.value;
+    this.#model = original.value;
     this.#lineEnding = lineEnding(original.value);
   }
 
   #follow(key) {
     this.stored = new StoredKey(key, () => {
       const { entry } = this.stored ?? {};
+      if (this.state !== 'closed') this.history?.update();
       if (!this.allows('load') || !entry || !exists(entry)) return this.#onChange();
       this.name = nameOf(entry);
       this.#begin(entry);
       this.send('load');
     });
+    this.history = new KeyHistory(this.stored, () => this.#onChange());
     this.stored.follow();
   }
 

@@ -2,6 +2,7 @@
 import { html } from '../gateway.js';
 import { describeValue, endsOf, nameView, valueView } from '../values.js';
 import { answerButton } from './answers.js';
+import { whyNoText } from './edit.js';
 import { describeResult } from './messages.js';
 import { isQuestion } from './states.js';
 import { exists } from './store.js';
@@ -30,14 +31,16 @@ function describeExpiry(entry) {
 /** Name the spaces and line breaks at the ends of a text, which a field does not show. */
 function describeEnds(text) {
   const name = (blanks) => {
-    const kind = /^[\r\n]+$/.test(blanks) ? 'line break' : /^ +$/.test(blanks) && 'space';
-    const count = blanks.replaceAll('\r\n', '\n').length;
-    if (!kind) return 'white space';
-    return count === 1 ? `a ${kind}` : `${count} ${kind}s`;
+    const patterns = { space: /[^\S\t\r\n]/g, tab: /\t/g, 'line break': /\r\n?|\n/g };
+    return Object.entries(patterns)
+      .map(([kind, pattern]) => [kind, blanks.match(pattern)?.length])
+      .filter(([, count]) => count)
+      .map(([kind, count]) => (count === 1 ? `a ${kind}` : `${count} ${kind}s`))
+      .join(' and ');
   };
   const { start, end } = endsOf(text);
   const parts = [start && `begins with ${name(start)}`, end && `ends with ${name(end)}`];
-  return start || end ? `The value ${parts.filter(Boolean).join(' and ')}.` : '';
+  return start || end ? `The value ${parts.filter(Boolean).join(', and ')}.` : '';
 }
 
 /** Return the text for the field. A value that can only be read follows the key. */
@@ -112,7 +115,7 @@ const QUESTIONS = {
 function questionView(edit) {
   const { text, answers } = QUESTIONS[edit.state](edit);
   return html`<div class="question" role="group" aria-labelledby="question" tabindex="-1">
-    <p class="notice" id="question">${text}</p>${presentView(edit)}
+    <p class="notice" id="question">${text}</p>${presentView(edit)}${edit.history?.authorView()}
     <p class="buttons">${answers.map(([label, action], i) => answerButton(label, action, i ? '' : 'primary'))}</p></div>`;
 }
 
@@ -161,6 +164,16 @@ function valueField(edit) {
       autocomplete="off" autocapitalize="off" autocorrect="off" spellcheck="false"></textarea></label>`;
 }
 
+/** The earlier values. A tap puts one into the field, if the field can hold it. */
+function historyView(edit) {
+  const take = (value) => (event) => {
+    edit.replaceValue(value);
+    event.target.closest('form').querySelector('.primary').focus();
+  };
+  const mayTake = edit.original && !edit.whyReadOnly;
+  return edit.history?.listView((entry) => mayTake && !whyNoText(entry) && take(entry.value));
+}
+
 export function formView(edit) {
   const { isNew, name, state, whyReadOnly } = edit;
   const submit = (event) => {
@@ -177,6 +190,7 @@ export function formView(edit) {
     <p class="notice">${state === 'confirmingEnds' ? '' : describeEnds(fieldText(edit))}</p>
     <div role="alert">${resultView(edit.result)}</div>
     <div aria-live="polite">${isAsking ? '' : presentView(edit)}</div>
+    ${isAsking ? '' : [edit.history?.authorView(), historyView(edit)]}
     <small>${whyReadOnly} ${describeExpiry(edit.present)} ${whyReadOnly ? '' : keysHint}</small>
   </form>`;
 }

@@ -2,6 +2,7 @@
 // An entry is one of the HTTP API, with `expiry`: null, or `{ ttlS, lease, endsAt }`.
 import { send } from '../connection.js';
 import { request, state, whyNotCurrent } from '../gateway.js';
+import { fromBase64 } from '../values.js';
 
 const TTL_LEVEL = 2; // the feature level from which keys can expire
 const ATTEMPT_COUNT = 10; // of a write, while a program writes the same value again and again
@@ -32,8 +33,7 @@ async function read(key) {
   }
 }
 
-const bodyOf = ({ value, value_base64: bytes }) =>
-  value ?? Uint8Array.from(atob(bytes), (one) => one.charCodeAt(0));
+const bodyOf = ({ value, value_base64: bytes }) => value ?? fromBase64(bytes);
 
 /** One key of the cluster, with the newest entry that was read. */
 export class StoredKey {
