@@ -105,6 +105,7 @@ def open_editor(
 
     yield open_at
     for visit in visits:
+        visit.page.goto("about:blank")  # so that no further request fails
         visit.ignore("Failed to load resource")
 
 
