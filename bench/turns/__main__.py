@@ -50,6 +50,15 @@ STEPS: dict[str, list[Step]] = {
         (Work.deletes, 10_000),
         (Work.prefix_deletions, 100),
     ],
+    "history": [
+        (Work.transactions, 50),
+        (Work.changing_transactions, 50),
+        (Work.changes, 10_000),
+        (Work.changes, 1000),
+        (Work.history_pages, 64),
+        (Work.snapshot, 1),
+        (Work.forgets, 200),
+    ],
     "leases": [
         (Work.leases, 110_000),
         (Work.new_leader, 1),

@@ -6,7 +6,15 @@ from itertools import islice
 
 from bench.turns.cluster import NODE_IDS, Cluster
 from raftpi.command import Delete, Get, List, Operation, Put, Query, Stamp, pack_command, pack_query
-from raftpi.coordination import ClientCommand, DeletePrefix, Lock, Transaction, pack_extended
+from raftpi.coordination import (
+    ClientCommand,
+    DeletePrefix,
+    Forget,
+    Lock,
+    Transaction,
+    pack_extended,
+)
+from raftpi.history import ReadChangedKeys, ReadHistory, pack_history_query
 from raftpi.rights import Rights
 from raftpi.transport.client_protocol import (
     WATCH_KEYS,
@@ -93,6 +101,25 @@ class Work:
         self._write(Put(key, bytes(self._value_bytes)) for key in keys)
         self._read(Get(key=key) for key in keys)
 
+    def changes(self, count: int) -> None:
+        """Give ten new values to so many keys, which fills the history and makes it evict."""
+        keys = [b"changed/%07d" % number for number in range(count)]
+        self._write(Put(key, b"%d" % value) for value in range(10) for key in keys)
+
+    def changing_transactions(self, count: int) -> None:
+        """Give new values to the keys of `transactions`."""
+        self._write(self.transaction(number, b"22.5") for number in range(count))
+
+    def history_pages(self, count: int) -> None:
+        """Read the history with different queries, which share no answer."""
+        pages = (ReadHistory(prefix=b"", exact=False, after_key=b"%d" % n) for n in range(count))
+        keys = (ReadChangedKeys(revision=number) for number in range(count))
+        queries = map(pack_history_query, (*pages, *keys))
+        self._ask(QueryRequest(request_id=1, query=query) for query in queries)
+
+    def forgets(self, count: int) -> None:
+        self._write(Forget(name=b"changed/%03d" % one, is_prefix=True) for one in range(count))
+
     def watches(self, count: int) -> None:
         """Wake so many watches with one write."""
         self._watch([b"watched"] * count)
@@ -176,8 +203,8 @@ class Work:
         wait()
         boards.update(silent)
 
-    def transaction(self, number: int) -> Transaction:
-        puts = [Put(b"%04d/%03d" % (number, key), b"21.5") for key in range(self._key_count)]
+    def transaction(self, number: int, value: bytes = b"21.5") -> Transaction:
+        puts = [Put(b"%04d/%03d" % (number, key), value) for key in range(self._key_count)]
         return Transaction(operations=tuple(puts))
 
     def command(self, command: Operation | ClientCommand) -> Request:

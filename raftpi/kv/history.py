@@ -183,8 +183,11 @@ class KeptHistory:
         self._append(key, record)
 
     def _append(self, key: bytes, record: bytes) -> None:
-        chain = self.chains.get(key) or self._begin_chain(key)
         growth_bytes = len(record) + RECORD_MEMORY_BYTES
+        chain = self.chains.get(key)
+        if chain is None:
+            self._begin_chain(key, record, growth_bytes + len(key) + CHAIN_MEMORY_BYTES)
+            return
         dropped, records = chain[DROPPED], chain[FIRST_RECORD:]
         if len(records) == DEPTH_COUNT:
             growth_bytes -= len(records[0]) + RECORD_MEMORY_BYTES
@@ -192,13 +195,16 @@ class KeptHistory:
         self.chains[key] = (chain[SIZE_BYTES] + growth_bytes, dropped, *records, record)
         self._chains_bytes += growth_bytes
 
-    def _begin_chain(self, key: bytes) -> Chain:
-        """Count a new chain, which takes over the creation of its key. The caller stores it."""
-        records = [self.created.pop(key)] if key in self.created else []
-        self._created_bytes -= len(records) * (len(key) + CREATED_MEMORY_BYTES)
-        chain = _chain(key, 0, records)
-        self._chains_bytes += chain[SIZE_BYTES]
-        return chain
+    def _begin_chain(self, key: bytes, record: bytes, size_bytes: int) -> None:
+        """Add a chain of this size with one record. It also takes over the creation of its key."""
+        creation = self.created.pop(key, None)
+        if creation is None:
+            self.chains[key] = (size_bytes, 0, record)
+        else:
+            self._created_bytes -= len(key) + CREATED_MEMORY_BYTES
+            size_bytes += len(creation) + RECORD_MEMORY_BYTES
+            self.chains[key] = (size_bytes, 0, creation, record)
+        self._chains_bytes += size_bytes
 
     # --- eviction -------------------------------------------------------------------------------
 
