@@ -51,14 +51,18 @@ def check_reverted(
     reference: ReferenceState, name: bytes, found: Reverted, *, is_prefix: bool, called_index: int
 ) -> None:
     """Check that all keys are as they were, apart from those that others have changed meanwhile."""
-    reverted = {change.key: change.value for change in found.changes}
+    reverted = {change.key: change for change in found.changes}
     for key in _keys(reference, name, is_prefix) | reverted.keys():
         changes = reference.history.changes.get(key, [])
         later = [one for one in changes if one.revision > found.to]
         if key in reverted:
             last = next((one for one in later if one.revision == found.revision), None)
-            if last is None or not last.value == reverted[key] == later[0].old_value:
+            if last is None or not last.value == reverted[key].value == later[0].old_value:
                 raise Violation("history", f"{found} is not what has happened to {key!r}: {later}")
+            if last.old_value != reverted[key].old_value:
+                raise Violation(
+                    "history", f"{found} has undone a change that it has not seen: {last}"
+                )
         elif later and later[-1].revision <= called_index and later[-1].value != later[0].old_value:
             raise Violation("history", f"{found} has not reverted {key!r}: {later}")
 
