@@ -5,6 +5,7 @@ import re
 import pytest
 
 from raftpi.coordination import FEATURE_LEVEL
+from raftpi.kv.leases import granting_index
 from raftpi.verification.sim.cluster import VirtualCluster
 from raftpi.verification.sim.other_clusters import OtherClusters
 from raftpi.verification.sim.plan import with_recovery
@@ -21,7 +22,7 @@ CASES = (
     "a cluster of its own",
     "removes pi",
     "gives the programs the endpoints",
-    "repeats the lease ids and tokens",
+    "repeats the tokens",
     r"client \d+ leaves cluster",
 )
 SEEDS = range(30)
@@ -48,15 +49,19 @@ def test_programs_keep_the_rule_in_every_case():
     assert missing == []
 
 
-def test_a_new_cluster_repeats_the_holders_and_tokens_of_the_old_one(monkeypatch):
+def test_a_new_cluster_repeats_the_tokens_of_the_old_one_but_no_lease_id(monkeypatch):
     repeat_numbers, found = OtherClusters._repeat_numbers, []
 
     def holders(state):
-        return {(name, one.token, one.holder.lease) for name, one in state.locks.items()}
+        return {
+            (name, one.token, granting_index(state.cluster_id, one.holder.lease))
+            for name, one in state.locks.items()
+        }
 
     def compare(self, old, cluster):
         before = holders(old)
         repeat_numbers(self, old, cluster)
+        assert not old.leases.keys() & cluster.reference.leases.keys()
         found.extend(before & holders(cluster.reference))
 
     monkeypatch.setattr(OtherClusters, "_repeat_numbers", compare)
