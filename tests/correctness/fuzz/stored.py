@@ -24,6 +24,7 @@ from raftpi.storage import wal_format as wal
 from raftpi.storage.directory import SEGMENT_MAGIC, make_file_header
 from raftpi.storage.disk import SECTOR_BYTES
 from raftpi.verification.sim.disk import VirtualDisk
+from tests.correctness.fuzz import history
 from tests.correctness.fuzz.generator import altered_bytes, altered_msgpack, altered_number, one_of
 from tests.integration.compatibility.internals import applied
 from tests.integration.compatibility.today import commands_of_level_2
@@ -47,6 +48,8 @@ STATES = [
     applied(commands_of_level_2())[1],
     applied([put(index, 1, f"key {index}", "value").command for index in (1, 2, 3)])[1],
     list(first_blocks(LastingState(items=_ITEMS, revision=5, level=2), 100, b"", 300_000)),
+    list(first_blocks(LastingState(items=_ITEMS, revision=5, level=3), 100, b"", 300_000)),
+    history.STATE,
 ]
 
 
@@ -63,13 +66,11 @@ def chained(blocks: list[bytes]) -> list[bytes]:
 
 
 def restore_blocks(blocks: list[bytes]) -> None:
-    """Restore a state. One that is accepted must be good for the next snapshot."""
-    restorer = KeyValueMachine().restorer()
+    """Restore a state. One that is accepted must be good for queries, writes and snapshots."""
+    restorer = KeyValueMachine(history_limits=history.LIMITS).restorer()
     for block in chained(blocks):
         restorer.take(block)
-    view = restorer.machine().view()
-    while view.next_block(1 << 16):
-        pass
+    history.use(restorer.machine())
 
 
 # --- data directories ---------------------------------------------------------------------------
