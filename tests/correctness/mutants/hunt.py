@@ -23,6 +23,7 @@ TESTS = (
     "tests/unit/node",
     "tests/unit/daemon/test_overload.py",
     "tests/unit/daemon/test_restart.py",
+    "tests/unit/daemon/test_rights.py",
     "tests/correctness/claims",
     "tests/correctness/scenarios",
     "tests/unit/storage",
