@@ -42,7 +42,11 @@ def state_at(path: str, revision: int) -> dict[bytes, tuple[bytes, int]]:
             break
         if entry.configuration is not None:
             configuration = entry.configuration
-            machine.configure(configuration.machine_settings, configuration.timing.election_max_us)
+            machine.configure(
+                configuration.machine_settings,
+                configuration.timing.election_max_us,
+                configuration.cluster_id,
+            )
         elif entry.kind is EntryKind.EXTENDED:
             machine.apply_extended(entry.index, entry.term, entry.command)
         elif entry.kind is EntryKind.COMMAND:

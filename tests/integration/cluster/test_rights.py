@@ -39,6 +39,10 @@ COMMANDS = [
     ("get in/k", "", READERS),
     ("get in/k --stale", "", READERS),
     ("cas in/k 1 1", "", WRITERS),
+    ("history in/k", "", WRITERS),
+    ("history --prefix in", "", ROLES),
+    ("revert in/k", "", WRITERS),
+    ("forget in/gone", "", ADMIN),
     ("list in/", "", READERS),
     ("list", "", ROLES),
     ("delete --prefix in/gone", "", WRITERS),
@@ -250,12 +254,12 @@ def test_commands_work_with_just_the_right_that_they_need(
         rows += [(words, "", ALL - good, good) for words, good in DENIED_COMMANDS]
         for words, text, names, good in rows:
             for name in sorted(names):
-                if words.startswith(("delete", "import", "restore")):  # they need something to do
+                if words.startswith(("delete", "import", "restore", "revert")):  # they need work
                     anna.delete("in/line")
                     anna.put("in/gone", "")
                     anna.put("in/k", words)
                 code, said = run(name, words, text)
-                is_denied = code == 1 and ("right" in said or "admin key" in said)
+                is_denied = code == 1 and ("right" in said or "an admin" in said)
                 if not (code == 0 if name in good else code > 0 if name == "none" else is_denied):
                     wrong.append((words, name, code, said))
     assert not wrong, "\n".join(map(str, wrong))
