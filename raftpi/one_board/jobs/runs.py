@@ -160,7 +160,12 @@ def _without_attempts(run: Run) -> Run:
 
 
 def _due_at(run: Run, due: str) -> Run:
-    """Return the run with this local time as its next one, in the more eastern of both zones."""
+    """Return the run with this local time as its next one.
+
+    A stored zone to the east is kept only if that time has passed there, as in `run_after`.
+    """
     ahead_s = run.ahead_s()
+    if due > calendar.shifted(calendar.local_time(calendar.wall_s()), ahead_s):
+        ahead_s, run = 0, run._replace(west_since_s=None)
     began = calendar.shifted(calendar.local_time(run.began_s), ahead_s)
     return run._replace(began=began, next=calendar.shifted(due, ahead_s))

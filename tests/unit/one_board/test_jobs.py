@@ -490,6 +490,21 @@ def test_a_run_in_the_west_leaves_a_next_time_that_has_not_passed_in_the_east(cl
     assert json.loads(cluster.entry.value)["next"] == "2026-06-01 14:00:00"
 
 
+@pytest.mark.parametrize(
+    ("times", "is_stopped", "run"),
+    [("06:00", False, "06-03 06:48"), ("23:30", True, "06-02 23:48")],
+)
+def test_a_time_that_was_set_in_the_west_stays_in_the_east(cluster, times, is_stopped, run):
+    cluster.look(times="23:30")
+    cluster.set_clock("2026-06-02 16:48")
+    if is_stopped:
+        cluster.wish_for(is_stopped=True)
+    assert hours_with_runs(cluster, [NEW_YORK], times, 1) == []
+    cluster.wish = None
+    hours_with_runs(cluster, [BERLIN], times, 24)
+    assert cluster.runs[1:] == [run]
+
+
 def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
     def get(key):
         if len(key) > len(KEY):
