@@ -58,6 +58,7 @@ from raftpi.web.kv_api import (
     REVISION_HEADER,
     REVISION_HEADERS,
     WAITING,
+    awaited_after,
     changed_document,
     name_in_query,
     next_change,
@@ -138,7 +139,7 @@ async def locks(request: Request) -> Response:
 
 async def lock_state(request: Request) -> Response:
     """Return a lock, or with `after` in the query wait until it changes."""
-    after = number_in_query(request, "after") or 0
+    after = awaited_after(request) or 0
     name = Watch(locks=True, prefix=key_of(request), exact=True, after=after)
     change, revision = await next_change(request, name)
     headers = {REVISION_HEADER: str(revision)}

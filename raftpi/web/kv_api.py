@@ -33,7 +33,7 @@ from raftpi.coordination import (
     Transaction,
     Watch,
 )
-from raftpi.errors import LeaseLost
+from raftpi.errors import LeaseLost, UsageError
 from raftpi.formats.json_documents import Document, check_fields, parse_transaction
 from raftpi.formats.json_entries import entry_document, json_text, lease_mark
 from raftpi.formats.units import parse_duration_s
@@ -281,10 +281,8 @@ async def ttl(request: Request) -> Response:
 
 async def get(request: Request) -> Response:
     """Return a key's value, byte for byte. With `after` in the query, wait until it changes."""
-    after = number_in_query(request, "after")
+    after = awaited_after(request)
     if after is None:
-        if "wait" in request.query_params:
-            raise Problem(400, "`wait` needs `after`, the revision after which a change counts")
         return await _get(request)
     key = Watch(locks=False, prefix=key_of(request), exact=True, after=after)
     change, revision = await next_change(request, key)
@@ -325,6 +323,17 @@ async def put(request: Request) -> Response:
 async def delete(request: Request) -> Response:
     """Delete a key."""
     return await _write(request, Delete(key=key_of(request)))
+
+
+def awaited_after(request: Request) -> int | None:
+    """Return the revision after which a read waits for a change, or None if it does not wait.
+
+    Raises UsageError for `wait` without `after`.
+    """
+    after = number_in_query(request, "after")
+    if after is None and "wait" in request.query_params:
+        raise UsageError("`wait` needs `after`, the revision after which a change counts")
+    return after
 
 
 async def next_change(request: Request, wanted: Watch) -> tuple[KeyChange | LockState | None, int]:

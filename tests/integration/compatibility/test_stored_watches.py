@@ -83,7 +83,7 @@ def check_without_a_majority(client: Client) -> None:
     same(next_reset(stream), (True, HOME))
     soon(lambda: [line.split("\t")[1:] for line in lines()[:1]], [["reset", "stale"]])
     same(status_of("GET", "/v1/kv/home/valve?after=0&wait=1s", at=GATEWAY), 503)
-    same(status_of("GET", "/v1/locks/controller?wait=1s", at=GATEWAY), 503)
+    same(status_of("GET", "/v1/locks/controller?after=0&wait=1s", at=GATEWAY), 503)
     same((runs(), leaders), ([], []))
 
     command("cluster", "start")

@@ -84,11 +84,13 @@ def test_a_read_refuses_an_unknown_parameter(http, path) -> None:
         ("/v1/watch?revision=5", "`revision`; this request has only prefix, after, stale"),
         ("/v1/kv?prefix=room/&prefix=", "`prefix` is given twice"),
         ("/v1/kv/k?wait=true", "`wait` needs `after`"),
+        ("/v1/locks/k?wait=5s", "`wait` needs `after`"),
     ],
 )
 def test_a_read_does_not_answer_another_question(http, url, said) -> None:
     refused = http.get(url)
     assert (refused.status_code, said in refused.json()["detail"]) == (400, True)
+    assert refused.json()["outcome"] == "failed"
 
 
 def test_a_list_does_not_ignore_a_prefix_in_the_wrong_place(http) -> None:
