@@ -8,11 +8,15 @@ from functools import partial
 from itertools import chain
 from pathlib import Path
 
+from raftpi.cli.connection import SURVEY_TIMEOUT_S, open_client
 from raftpi.cli.output import print_json, print_line, print_note
+from raftpi.client import Client
+from raftpi.client.find_cluster import from_config
+from raftpi.client.tools.first_key import take_key_when_needed
 from raftpi.config.environment import DEFAULT_PATH
 from raftpi.config.file import load_config
-from raftpi.errors import ConfigurationError, Refused, UsageError
-from raftpi.one_board import FILE_NAME
+from raftpi.errors import ConfigurationError, RaftpiError, Refused, UsageError
+from raftpi.one_board import FILE_NAME, PREFIX
 from raftpi.one_board.entries import (
     Entry,
     entries_text,
@@ -54,6 +58,7 @@ def apply(arguments: Namespace) -> int:
     board = config.me.name
     timing_name = config.cluster.timing_name
     notes = installation.schedule_notes(entries, board)
+    dropped_jobs = installation.dropped_jobs(entries)
     steps = [
         installation.drop_changes(entries),
         installation.guard_changes(entries, board, timing_name),
@@ -75,6 +80,8 @@ def apply(arguments: Namespace) -> int:
             installation.accept_new_units(entries)
         _sync_names()
     warnings = entry_warnings(entries)
+    if not arguments.dry_run:
+        warnings += _delete_last_runs(dropped_jobs)
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
     # Only now has systemd read all edited units.
@@ -90,6 +97,22 @@ def apply(arguments: Namespace) -> int:
         if found:
             print_note("\n    ".join(["Left to do:", *(one.text for one in found)]))
     return 0
+
+
+def _delete_last_runs(names: Sequence[str]) -> Iterator[str]:
+    """Let these jobs count as new if they return. Yield a warning for each failure.
+
+    Each board does this after its timer has stopped, so no look can store the key again.
+    """
+    for name in names:
+        try:
+            with connect_to_board(DEFAULT_PATH) as client:
+                client.delete(PREFIX + name)
+        except RaftpiError as error:
+            yield (
+                f"the last run of {name} is still stored ({error}). If you add that job again, "
+                f"first run `raftpi delete {PREFIX}{name}`, or it runs at once"
+            )
 
 
 def _read(source: Path) -> tuple[list[Entry], bytes, set[str]]:
@@ -151,6 +174,14 @@ def _file_changes(content: bytes | None) -> Iterator[Change]:
             return
     write = partial(replace_file, INSTALLED, content, mode=MODE, owner=owner)
     yield Change(Kind.WRITE_ENTRIES, f"write {INSTALLED}", write)
+
+
+def connect_to_board(config_path: str) -> Client:
+    """Return a client for the cluster of the board with this configuration. Raises RaftpiError."""
+    cluster = from_config(config_path)
+    client = open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key)
+    take_key_when_needed(client, config_path)
+    return client
 
 
 def need_root() -> None:

@@ -104,6 +104,12 @@ def dropped_names(entries: Sequence[Entry]) -> list[str]:
     return sorted(unit_files.installed_names() - {entry.name for entry in entries})
 
 
+def dropped_jobs(entries: Sequence[Entry]) -> list[str]:
+    """Return the names that have a timer on this board, but are no jobs among `entries`."""
+    names = unit_files.installed_names() - {entry.name for entry in entries if entry.calendar}
+    return sorted(name for name in names if Units(name).timer in Units(name).installed())
+
+
 def drop_changes(entries: Sequence[Entry]) -> Iterator[Change]:
     """Yield what ends the entries that are installed, but not among `entries`."""
     for name in dropped_names(entries):

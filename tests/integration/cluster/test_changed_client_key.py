@@ -4,14 +4,13 @@
 
 import asyncio
 import time
-from argparse import Namespace
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from raftpi.cli.commands.holder import _connect
+from raftpi.cli.commands.one_board import connect_to_board
 from raftpi.client import AsyncClient, Client
 from raftpi.client.io.connection import KEY_CHECK_US
 from raftpi.errors import Unavailable
@@ -162,7 +161,7 @@ def test_holder_takes_the_first_key_and_keeps_it(stopped: GuardedCluster) -> Non
         stopped.start([1])
 
     config.write_text(insecure)
-    with _connect(Namespace(config=str(config))) as client:  # no Unix socket exists yet
+    with connect_to_board(str(config)) as client:  # no Unix socket exists yet
         stopped.start([1])
         with client.lock("before", ttl_s=2):
             time.sleep(0.1)
