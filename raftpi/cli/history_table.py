@@ -58,7 +58,7 @@ def _values(change: HistoryChange) -> list[str]:
     if change.kind is ChangeKind.LOST_TTL:
         cells[0] = "(had a TTL)"
     elif change.kind is ChangeKind.GOT_TTL:
-        cells[1] = "(has a TTL)"
+        cells[1] = "(got a TTL)"
     return cells
 
 

@@ -5,11 +5,14 @@ may depend on the order of a dict, which differs after a snapshot, or on how ent
 
 Keys that were created and never changed have a limit of their own, so an import evicts no old
 value. When the other keys exceed theirs, either the keys that change fastest keep only their last
-change, or `history_eviction.py` chooses keys that lose all. A *gap* then records what is missing.
+change, or `history_eviction.py` chooses prefixes whose keys lose all, except those that look like
+set-points. A *gap* then records what is missing.
 """
 
+from bisect import bisect_right
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
@@ -25,7 +28,7 @@ from raftpi.kv.history_records import (
     revision_of,
     unpack_record,
 )
-from raftpi.kv.snapshot_format import ENTRY_TAIL_BYTES, UINT64
+from raftpi.kv.snapshot_format import ENTRY_TAIL_BYTES, REVISION_BYTES, UINT64
 from raftpi.text import common_prefix
 
 # How many changes of each key are kept.
@@ -36,6 +39,12 @@ CHAIN_MEMORY_BYTES = 256
 RECORD_MEMORY_BYTES = 96
 # To look at so many keys costs as much as to write one, see `KeyValueMachine.take_cost`.
 SCANNED_DIVISOR = 8
+# An eviction spares up to a quarter of each prefix that it has chosen.
+SPARED_DIVISOR = 4
+# If more keys than this have their last change at one revision, they were written in bulk.
+BULK_COUNT = 16
+# A key is large if its last change takes more than an eighth of the history.
+LARGE_DIVISOR = 8
 
 # The changes of a key: their size in bytes, the revision of the last change that was dropped or 0,
 # and then the records, the oldest first. It is a flat tuple, since each write makes a new one, and
@@ -52,7 +61,7 @@ WrittenKey = tuple[int, bytes, bytes]
 class HistoryLimits(NamedTuple):
     """The sizes of the created keys and of the others. Only the simulator and tests change them.
 
-    Beyond `gap_count`, gaps merge. Beyond `forget_count`, the oldest forget becomes a gap.
+    Beyond `gap_count`, gaps merge. Beyond `forget_count`, the oldest forget is not shown.
     """
 
     created_bytes: int = 512 * 1024
@@ -79,7 +88,7 @@ class KeptHistory:
 
     `created` has the record of each key whose only change is its creation, and `chains` the records
     of the others. `gaps` has by prefix the revision up to which keys may have lost all records.
-    `forgets` are the last calls of `forget`, the oldest first, and count as gaps too.
+    `forgets` are the last calls of `forget`, the oldest first.
 
     Invariant: no change is missing between the first record of a key and the present.
     """
@@ -158,12 +167,10 @@ class KeptHistory:
 
     def forget(self, name: bytes, is_prefix: bool, revision: int, attribution: bytes) -> None:
         """Drop all changes of a key, or of all keys with a prefix, and note who has done so."""
-        self._drop(self.keys_with_prefix(name) if is_prefix else [name])
-        self.forgets = (*self.forgets, (name, is_prefix, revision, attribution))
-        if len(self.forgets) > self.limits.forget_count:
-            oldest_name, _, oldest_revision, _ = self.forgets[0]
-            self.forgets = self.forgets[1:]
-            self._add_gap(oldest_name, oldest_revision)
+        if lost_revision := self._drop(self.keys_with_prefix(name) if is_prefix else [name]):
+            self._add_gap(name, lost_revision)
+        forgets = (*self.forgets, (name, is_prefix, revision, attribution))
+        self.forgets = forgets[-self.limits.forget_count :]
 
     def _add_written(
         self, revision: int, attribution: bytes, key: bytes, value: bytes, before: bytes | None
@@ -215,7 +222,7 @@ class KeptHistory:
             self.cost += len(self.chains) // SCANNED_DIVISOR
             if self._older_bytes() >= self._chains_bytes // 2:
                 self._shorten_fastest(revision)
-        if self._chains_bytes > self.limits.chains_bytes:
+        while self._chains_bytes > self.limits.chains_bytes:
             self._evict_chains()
 
     def _give_up_large(
@@ -251,8 +258,26 @@ class KeptHistory:
     def _evict_chains(self) -> None:
         keys = sorted(self.chains)
         sizes = map(itemgetter(SIZE_BYTES), map(self.chains.__getitem__, keys))
-        for part in largest_parts(keys, sizes, self._chains_bytes - self.limits.kept_chains_bytes):
+        excess_bytes = self._chains_bytes - self.limits.kept_chains_bytes
+        parts = largest_parts(keys, sizes, excess_bytes * SPARED_DIVISOR // (SPARED_DIVISOR - 1))
+        for part in self._without_spared(parts):
             self._add_gap(common_prefix([part[0], part[-1]]), self._drop_chains(part))
+
+    def _without_spared(self, parts: Sequence[Sequence[bytes]]) -> Iterator[list[bytes]]:
+        """Yield the sorted keys of each part, except those that look most like set-points.
+
+        Keys that were not changed in bulk are spared first, and among them those with most changes.
+        """
+        chains = self.chains
+        last = {key: chains[key][-1][:REVISION_BYTES] for part in parts for key in part}
+        counts = Counter(last.values())
+        self.cost += len(last) // 2
+        for part in parts:
+            ranked = sorted(
+                part, key=lambda key: (counts[last[key]] > BULK_COUNT, -len(chains[key]))
+            )
+            ends = list(accumulate(chains[key][SIZE_BYTES] for key in ranked))
+            yield sorted(ranked[bisect_right(ends, ends[-1] // SPARED_DIVISOR) :])
 
     def _older_bytes(self) -> int:
         """Return what would be freed if each key kept only its last change."""
@@ -261,10 +286,13 @@ class KeptHistory:
         return self._chains_bytes - sum(map(len, self.chains)) - last_bytes - fixed_bytes
 
     def _shorten_fastest(self, revision: int) -> None:
-        """Let the keys that add most bytes for each revision keep only their last change."""
-        rates = []
+        """Let the keys that add most bytes for each revision keep only their last change.
+
+        A large key loses that change too, before slower keys lose anything.
+        """
+        rates, large_bytes = [], self.limits.chains_bytes // LARGE_DIVISOR
         for key, chain in self.chains.items():
-            if len(chain) > FIRST_RECORD + 1:
+            if len(chain) > FIRST_RECORD + 1 or chain[SIZE_BYTES] > large_bytes:
                 age = revision - revision_of(chain[FIRST_RECORD]) + 1
                 rates.append(((chain[SIZE_BYTES] << 64) // age, key))
         self.cost += len(rates) // 2
@@ -272,12 +300,19 @@ class KeptHistory:
             if self._chains_bytes <= self.limits.kept_chains_bytes:
                 return
             before = self.chains[key]
-            chain = self.chains[key] = _chain(key, revision_of(before[-2]), before[-1:])
-            self._chains_bytes += chain[SIZE_BYTES] - before[SIZE_BYTES]
+            if len(before) > FIRST_RECORD + 1:
+                chain = self.chains[key] = _chain(key, revision_of(before[-2]), before[-1:])
+                self._chains_bytes += chain[SIZE_BYTES] - before[SIZE_BYTES]
+            is_large = self.chains[key][SIZE_BYTES] > large_bytes
+            if is_large and self._chains_bytes > self.limits.kept_chains_bytes:
+                self._add_gap(key, self._drop_chains([key]))
 
-    def _drop(self, keys: Sequence[bytes]) -> None:
-        self._drop_created([key for key in keys if key in self.created])
-        self._drop_chains([key for key in keys if key in self.chains])
+    def _drop(self, keys: Sequence[bytes]) -> int:
+        """Drop these keys. Return the last revision that is lost, or 0."""
+        return max(
+            self._drop_created([key for key in keys if key in self.created]),
+            self._drop_chains([key for key in keys if key in self.chains]),
+        )
 
     def _drop_created(self, keys: Sequence[bytes]) -> int:
         """Drop these keys of `created`. Return the last revision that is lost."""

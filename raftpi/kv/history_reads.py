@@ -6,6 +6,7 @@ right to know it. So it has no gaps, but only the revision after which it is com
 
 from collections.abc import Iterator, Sequence
 
+from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.history import (
     ForgetRow,
     KeyRow,
@@ -15,7 +16,7 @@ from raftpi.history import (
     pack_history_page,
 )
 from raftpi.kv.history import FIRST_RECORD, SCANNED_DIVISOR, KeptHistory
-from raftpi.kv.history_records import unpack_record
+from raftpi.kv.history_records import Record, unpack_record
 from raftpi.kv.snapshot_format import REVISION_BYTES
 from raftpi.kv.store import ANSWER_BYTES, KeyValueTable
 
@@ -32,8 +33,7 @@ def history_page(
     transaction_bytes: int,
 ) -> bytes:
     """Return the packed answer. `revision` is the present one. `history.cost` grows by the work."""
-    forgets = list(_forgets_for(history.forgets, query))
-    complete_after = _last_gap(history, query, forgets)
+    complete_after = _last_gap(history, query)
     rows: list[KeyRow] = []
     count = size_bytes = 0
     has_more = False
@@ -44,9 +44,7 @@ def history_page(
         dropped, packed = history.changes_of(key)
         records = list(map(unpack_record, packed))
         if query.exact and records:
-            # No gap has hit the key since its first record, nor since that old value was written.
-            first = records[0]
-            complete_after = min(complete_after, first.old_revision or first.revision - 1)
+            complete_after = min(complete_after, _unchanged_after(records[0]))
         complete_after = max(complete_after, dropped)
         value, present, lease = store.get_with_lease(key) or (None, 0, 0)
         changes = [(one.revision, one.kind, one.attribution, one.old_value) for one in records]
@@ -59,7 +57,7 @@ def history_page(
         complete_after=complete_after,
         transaction_bytes=transaction_bytes,
         keys=rows,
-        forgets=forgets,
+        forgets=list(_forgets_for(history.forgets, query)),
         has_more=has_more,
     )
 
@@ -73,6 +71,15 @@ def changed_keys(history: KeptHistory, query: ReadChangedKeys) -> bytes:
             keys.append(key)
     history.cost += (len(history) + len(keys) * len(query.prefixes)) // SCANNED_DIVISOR
     return pack_changed_keys(sorted(key for key in keys if key.startswith(query.prefixes)))
+
+
+def _unchanged_after(first: Record) -> int:
+    """Return a revision since which a key had no change before its first record, whatever gaps say.
+
+    If a restore has brought the old value, the earlier cluster may have changed it afterwards.
+    """
+    steps = {revision // RECOVERED_INDEX_STEP for revision in (first.old_revision, first.revision)}
+    return first.old_revision if first.old_revision and len(steps) == 1 else first.revision - 1
 
 
 def _wanted_keys(history: KeptHistory, query: ReadHistory) -> list[bytes]:
@@ -89,14 +96,13 @@ def _wanted_keys(history: KeptHistory, query: ReadHistory) -> list[bytes]:
     return sorted(keys)
 
 
-def _last_gap(history: KeptHistory, query: ReadHistory, forgets: Sequence[ForgetRow]) -> int:
+def _last_gap(history: KeptHistory, query: ReadHistory) -> int:
     """Return the last revision at which a wanted key may have lost all its changes."""
-    gaps = [
+    return max(
         revision
         for prefix, revision in history.gaps.items()
         if query.prefix.startswith(prefix) or (not query.exact and prefix.startswith(query.prefix))
-    ]
-    return max(gaps + [revision for _, _, revision, _ in forgets])
+    )
 
 
 def _forgets_for(forgets: Sequence[ForgetRow], query: ReadHistory) -> Iterator[ForgetRow]:

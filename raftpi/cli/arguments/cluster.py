@@ -132,7 +132,7 @@ def add_upgrade(commands: Commands) -> None:
     actions = upgrade.add_commands("actions", "ACTION")
     text = "show which features each board knows"
     command(actions, "status", text, "raftpi upgrade status", "raftpi.cli.commands.upgrade:status")
-    text = "allow the features that all boards know"
+    text = "allow the features that all boards know; afterwards no rollback is possible"
     command(actions, "finish", text, "raftpi upgrade finish", "raftpi.cli.commands.upgrade:finish")
 
 

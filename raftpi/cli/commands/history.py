@@ -41,7 +41,9 @@ def history(arguments: "Namespace") -> int:
 def revert(arguments: "Namespace") -> int:
     """Put keys back, and print what has changed and what stays."""
     if arguments.prefix and arguments.to is None:
-        raise UsageError("--prefix needs --to REVISION; `raftpi history --prefix` shows revisions")
+        raise UsageError(
+            "--prefix needs --to REVISION; `raftpi history --prefix PREFIX` shows the revisions"
+        )
     with connect(arguments) as client:
         reverted = client.revert(
             os.fsencode(arguments.key),
@@ -58,7 +60,7 @@ def revert(arguments: "Namespace") -> int:
                 print_difference(KeyDifference(key=key, old=old, new=new))
             else:
                 print_line(f"{shown(key)}: {' -> '.join(value_cells(old, new))}")
-        print_line(_summary(reverted))
+        print_line(_summary(reverted, _named(os.fsencode(arguments.key), arguments.prefix)))
     if reverted.other_keys:
         print_note(
             f"revision {reverted.to + 1} was a transaction. Its other keys are not reverted: "
@@ -66,14 +68,18 @@ def revert(arguments: "Namespace") -> int:
         )
     if reverted.keys_with_ttl:
         print_note(f"keys that have a TTL are not reverted: {named_keys(reverted.keys_with_ttl)}")
-    if arguments.prefix or not reverted.changes:
+    if arguments.prefix:
         print_note("deleted keys that had a TTL do not come back")
     return 0
 
 
-def _summary(reverted: Reverted) -> str:
+def _named(name: bytes, is_prefix: bool) -> str:
+    return f"the keys that start with {shown(name)}" if is_prefix else shown(name)
+
+
+def _summary(reverted: Reverted, named: str) -> str:
     if not reverted.changes:
-        return f"nothing differs from revision {reverted.to}"
+        return f"nothing differs from revision {reverted.to} in {named}"
     keys = counted_keys(len(reverted.changes))
     if not reverted.revision:
         return f"{keys} would go back to revision {reverted.to}; nothing was changed"
@@ -84,12 +90,17 @@ def forget(arguments: "Namespace") -> int:
     """Delete the history of a key or a prefix."""
     name = os.fsencode(arguments.key)
     with connect(arguments) as client:
+        found = client.history(name, prefix=arguments.prefix, limit=1)
+        # The log may have old values that the history lacks.
         revision = client.forget(name, prefix=arguments.prefix)
     if arguments.json:
         print_json(forget_document(name, arguments.prefix, revision))
         return 0
-    keys = f"all keys that start with {shown(name)}" if arguments.prefix else shown(name)
-    print_line(f"committed at index {revision}; the old values of {keys} are forgotten")
+    keys = _named(name, arguments.prefix)
+    if found.changes:
+        print_line(f"committed at index {revision}; the old values of {keys} are forgotten")
+    else:
+        print_line(f"committed at index {revision}, but the history had no change of {keys}")
     if name.endswith(b"/") and not arguments.prefix:
         print_note(f"that is only the key {shown(name)}; for all that start with it, add --prefix")
     return 0

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import ask_all, connect, find
 from raftpi.cli.output import columns, print_json, print_line, print_note
+from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import Unavailable
 from raftpi.system.wording import join_names
 
@@ -74,4 +75,9 @@ def finish(arguments: "Namespace") -> int:
         print_json({"level": level})
     else:
         print_line(f"The cluster uses feature level {level}.")
+    if level < FEATURE_LEVEL:
+        print_note(
+            f"all boards run an older release than this command. For {LEVEL_FEATURES[level + 1]}, "
+            "upgrade them, and then run this command again"
+        )
     return 0

@@ -25,7 +25,7 @@ from raftpi.text import Text, to_bytes, whole_number
 _NOT_UNDERSTOOD = ("unknown query code", "unknown command code")
 OLD_NODES = (
     f"the history needs feature level {HISTORY_LEVEL}: upgrade all boards, then run "
-    "`raftpi upgrade finish`"
+    "`raftpi upgrade finish`. Afterwards no rollback is possible"
 )
 REPLACED = "the cluster was replaced while its history was read"
 

@@ -10,6 +10,7 @@ from raftpi.text import named_keys
 
 # Each key needs a condition and an operation.
 KEY_COUNT = TRANSACTION_COUNT // 2
+_NO_TTL_KEYS = "Deleted keys with a TTL do not come back. "
 _USE_BACKUP = "To take the values from a backup, use `raftpi restore --prefix`"
 
 
@@ -45,12 +46,15 @@ class RevertPlan:
             raise _ttl_refusal([self._name])
         if self.to is None:
             self.to = self._before_last_change(page)
+        elif not self._is_prefix and not any(key.revision or key.changes for key in page.keys):
+            raise self._no_change(page)
         if self.to > page.revision:
             raise Refused(f"there is no revision {self.to} yet: the newest is {page.revision}")
         if self.to < page.complete_after:
+            single = "A single key may reach further. " if self._is_prefix else ""
             raise Refused(
                 f"the history of {named_keys([self._name])} reaches back only to revision "
-                f"{page.complete_after}, so nothing was changed. {_USE_BACKUP}"
+                f"{page.complete_after}, so nothing was changed. {single}{_USE_BACKUP}"
             )
         for key in page.keys:
             self._take_key(key, self.to)
@@ -75,11 +79,23 @@ class RevertPlan:
     def _before_last_change(self, page: HistoryPage) -> int:
         changes = [change for key in page.keys for change in key.changes]
         if not changes:
-            raise Refused(
-                f"the history has no change of {named_keys([self._name])}, and deleted keys with "
-                f"a TTL do not come back. {_USE_BACKUP}"
-            )
+            raise self._no_change(page)
         return changes[-1].revision - 1
+
+    def _no_change(self, page: HistoryPage) -> Refused:
+        """Return the refusal for a single key that has no history."""
+        name = named_keys([self._name])
+        exists = any(key.revision for key in page.keys)
+        if exists:
+            text = f"the history has no change of {name}"
+        else:
+            text = f"there is no key {name}, and the history has no change of it"
+        text += f" after revision {page.complete_after}"
+        if page.forgotten:
+            return Refused(f"{text}: its old values were forgotten")
+        if self._name.endswith(b"/"):
+            return Refused(f"{text}. For all keys that start with it, revert it as a prefix")
+        return Refused(f"{text}. {'' if exists else _NO_TTL_KEYS}{_USE_BACKUP}")
 
     def _take_key(self, key: KeyHistory, to: int) -> None:
         later = [change for change in key.changes if change.revision > to]

@@ -50,7 +50,7 @@ def test_the_table_has_local_times_and_the_checked_name_first():
     assert table_lines(history, with_keys=True) == [
         "REVISION  TIME                  AUTHOR                     KEY      OLD VALUE    NEW VALUE",
         "       9  2027-01-08 13:00:00   token carla via pi1        heating  21           30",
-        r"      10  2027-01-08 13:00:00   attic for user root\n\x1b  heating  21           (has a TTL)",
+        r"      10  2027-01-08 13:00:00   attic for user root\n\x1b  heating  21           (got a TTL)",
         "      11  1970-01-02 01:00:00?  user anna                  wifi/*   (forgotten)",
         "      12  unknown               token carla via pi1        heating  (had a TTL)  30",
     ]

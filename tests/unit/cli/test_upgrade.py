@@ -52,8 +52,10 @@ def test_no_answer_ends_with_4(client: FakeClient, run: Run) -> None:
 
 
 def test_finish_prints_the_level_or_the_refusal(client: FakeClient, run: Run) -> None:
-    assert run("upgrade", "finish") == (0, "The cluster uses feature level 2.\n", "")
-    assert run("upgrade", "finish", "--json") == (0, '{"level": 2}\n', "")
+    code, out, err = run("upgrade", "finish")
+    assert (code, out) == (0, "The cluster uses feature level 2.\n")
+    assert "all boards run an older release than this command. For the history of keys" in err
+    assert run("upgrade", "finish", "--json")[:2] == (0, '{"level": 2}\n')
     client.error = Refused("pi2 runs an older release: upgrade it")
     assert run("upgrade", "finish")[::2] == (1, "raftpi: pi2 runs an older release: upgrade it\n")
 

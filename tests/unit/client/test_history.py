@@ -148,7 +148,7 @@ def test_the_last_change_of_a_key_with_a_ttl_is_refused_by_name(client):
     with pytest.raises(Refused, match="a TTL at that revision: 'sensor'"):
         client.revert("sensor")
     client.delete("sensor")
-    with pytest.raises(Refused, match="deleted keys with a TTL do not come back"):
+    with pytest.raises(Refused, match="Deleted keys with a TTL do not come back"):
         client.revert("sensor")
 
 
@@ -180,6 +180,39 @@ def test_a_revert_overwrites_no_change_but_outlasts_a_periodic_writer(
         with pytest.raises(Refused, match="because 'heating' was written meanwhile"):
             client.revert("heating")
     assert content(client) == {"heating": expected}
+
+
+@pytest.mark.parametrize(
+    ("name", "text"), [("room/", "revert it as a prefix"), ("romo/a", "there is no key 'romo/a'")]
+)
+def test_a_revert_of_a_mistyped_key_is_refused(client, name, text):
+    to = client.put("room/a", "1")
+    client.put("room/a", "2")
+    with pytest.raises(Refused, match=text):
+        client.revert(name, to=to)
+
+
+def test_a_ttl_that_was_given_by_mistake_is_undone_when_the_key_is_gone(client):
+    client.put("heating", "21")
+    client.put("heating", "22", ttl_s=100)
+    client.delete("heating")
+    client.revert("heating")
+    assert content(client) == {"heating": "21"}
+
+
+def test_a_forget_leaves_the_way_back_for_later_changes_of_its_prefix(client):
+    client.put("site/password", "old")
+    client.put("site/password", "new")
+    to = client.put("site/heating", "21")
+    client.put("site/heating", "30")
+    client.forget("site/password")
+    client.forget("site/mistyped")
+    client.revert("site/", prefix=True, to=to)
+    assert content(client) == {"site/password": "new", "site/heating": "21"}
+    with pytest.raises(
+        Refused, match=r"'site/password' after revision \d+: its old values were forgotten"
+    ):
+        client.revert("site/password")
 
 
 def test_forget_leaves_the_present_value(client):

@@ -7,7 +7,16 @@ from itertools import pairwise
 import pytest
 
 from raftpi.attribution import Author, pack_attribution, pack_date, pack_key
-from raftpi.command import CompareAndSwap, Delete, Operation, Put, Stamp, pack_command
+from raftpi.command import (
+    RECOVERED_INDEX_STEP,
+    CompareAndSwap,
+    Delete,
+    Item,
+    Operation,
+    Put,
+    Stamp,
+    pack_command,
+)
 from raftpi.coordination import (
     COORDINATION_LEVEL,
     HISTORY_LEVEL,
@@ -29,6 +38,7 @@ from raftpi.history import (
     unpack_history_page,
 )
 from raftpi.kv import history_reads, watch_buffer
+from raftpi.kv.first_state import LastingState, first_blocks
 from raftpi.kv.history import USUAL_LIMITS, HistoryLimits
 from raftpi.kv.state_machine import WRONG_LEVEL, KeyValueMachine
 from raftpi.raft.log import EntryKind, LogEntry
@@ -170,6 +180,18 @@ def test_the_history_begins_with_its_level_and_is_no_data():
     assert new.machine.size_bytes == old.machine.size_bytes
 
 
+def test_after_a_restore_no_answer_is_complete_for_the_earlier_cluster():
+    begin = 3 * RECOVERED_INDEX_STEP // 2
+    state = LastingState(items=[Item(key=b"k", value=b"21", revision=10)], revision=15, level=3)
+    restorer = KeyValueMachine().restorer()
+    for block in first_blocks(state, begin, b"", 300_000):
+        restorer.take(block)
+    machine = restorer.machine()
+    machine.apply_all(begin + 2, [pack_command(Stamp(1, 1, 1, begin + 1), Put("k", "18"))])
+    query = pack_history_query(ReadHistory(prefix=b"k", exact=True))
+    assert unpack_history_page(machine.query(query)).complete_after == begin
+
+
 FLOODS = {
     "one sensor": lambda number: "site/attic",
     "sensors": lambda number: f"site/sensors/{number % 3000}",
@@ -191,6 +213,34 @@ def test_a_flood_leaves_the_history_of_a_set_point(name):
     assert log.values(b"site/heating") == list(pairwise(values[1:]))
     kept = log.read(b"", is_prefix=True)
     assert sum(len(one.old_value or b"") for one in kept.changes) < USUAL_LIMITS.chains_bytes
+
+
+ROOMS = [b"home/%b/" % room for room in b"attic bath cellar garage hall kitchen office".split()]
+
+
+@pytest.mark.parametrize("change_count", [1, 10])
+@pytest.mark.parametrize("order", [sorted, list])
+def test_an_import_among_the_set_points_leaves_their_history(order, change_count):
+    log = Log()
+    for number in range(change_count + 1):
+        for room in ROOMS:
+            log.run(Put(room + b"setpoint", str(number)))
+    keys = order(room + b"sensor%d" % number for number in range(1000) for room in ROOMS)
+    for value in "123":
+        log.write_all((key, value) for key in keys)
+    for room in ROOMS:
+        changed = [old for old, _ in log.values(room + b"setpoint") if old is not None]
+        assert changed == [b"%d" % number for number in range(change_count)]
+
+
+def test_a_large_key_that_changes_often_shortens_no_set_point():
+    log = Log()
+    keys = [b"room/%d" % number for number in range(250)]
+    for number in range(10):
+        log.write_all((key, str(number)) for key in keys)
+    for number in range(6):
+        log.run(Put("camera", bytes([number]) * 1_000_000))
+    assert {len(log.values(key)) for key in keys} == {10}
 
 
 def test_a_large_value_keeps_its_last_change():
@@ -218,7 +268,8 @@ def test_forget_drops_only_its_keys_and_names_nothing_outside_a_query():
     log = Log()
     for value in ("old", "new"):
         log.write_all([("wifi", value), ("wifi2", value), ("home/a", value), ("house", value)])
-    exact = log.run(Forget(name=b"wifi"))
+    changed = log.read(b"wifi").revision
+    log.run(Forget(name=b"wifi"))
     wide = log.run(Forget(name=b"hom", is_prefix=True))
     assert [len(log.values(key)) for key in (b"wifi", b"wifi2", b"home/a", b"house")] == [
         0,
@@ -232,11 +283,11 @@ def test_forget_drops_only_its_keys_and_names_nothing_outside_a_query():
         named = [(one.name, one.is_prefix, one.author) for one in found.forgotten]
         return named, found.complete_after
 
-    assert calls(b"wifi") == ([(b"wifi", False, ANNA)], exact)
-    assert calls(b"wifi2") == calls(b"wifi2", is_prefix=True) == ([], 1)
-    assert calls(b"home/a") == ([(b"home/a", False, ANNA)], wide)
-    assert calls(b"home/", is_prefix=True) == ([(b"home/", True, ANNA)], wide)
-    assert calls(b"h", is_prefix=True) == ([(b"hom", True, ANNA)], wide)
+    assert calls(b"wifi") == ([(b"wifi", False, ANNA)], changed)
+    assert calls(b"wifi2") == ([], 1)
+    assert calls(b"home/a") == ([(b"home/a", False, ANNA)], changed)
+    assert calls(b"home/", is_prefix=True) == ([(b"home/", True, ANNA)], changed)
+    assert calls(b"h", is_prefix=True) == ([(b"hom", True, ANNA)], changed)
     assert log.machine.forgotten_revision == wide
 
 
@@ -263,7 +314,7 @@ def test_no_watch_gets_a_value_whose_forget_is_no_longer_remembered():
     for number in range(watch_buffer.FORGET_COUNT):
         log.run(Forget(name=b"other%d" % number))
     assert log.watched(b"wifi", 1).is_reset
-    assert log.read(b"wifi").complete_after >= 4
+    assert log.read(b"wifi").complete_after == 3
 
 
 def test_the_keys_of_a_transaction_are_found_within_prefixes():

@@ -94,7 +94,7 @@ def test_an_old_member_is_named_after_the_founding():
     assert isinstance(outcome, RequestRejected)
     assert outcome.reason == (
         "locks, leases and transactions need feature level 2. pi3 runs an older release: upgrade "
-        "it, then run `raftpi upgrade finish`"
+        "it, then run `raftpi upgrade finish`. Afterwards no rollback is possible"
     )
     outcome = finish(cluster)
     assert isinstance(outcome, RequestRejected)
@@ -111,7 +111,8 @@ def test_after_the_last_upgrade_an_administrator_raises_the_level():
     outcome = Session(cluster).ask(COMMAND)
     assert isinstance(outcome, RequestRejected)
     assert outcome.reason == (
-        "locks, leases and transactions need feature level 2: run `raftpi upgrade finish`"
+        "locks, leases and transactions need feature level 2: run `raftpi upgrade finish`. "
+        "Afterwards no rollback is possible"
     )
     assert isinstance(finish(cluster), QueryAnswered)
     assert cluster.node(cluster.leader()).machine.level == FEATURE_LEVEL
