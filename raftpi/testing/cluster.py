@@ -20,7 +20,7 @@ class Cluster:
     def kill_leader(self) -> str:
         """Kill the leader with SIGKILL, and return its name.
 
-        A second call kills the next leader, and then there is no majority. Raises Unavailable if
+        A second call kills the next leader, and then there is no quorum. Raises Unavailable if
         no leader is elected.
         """
         leader = self._nodes.wait_for_leader()

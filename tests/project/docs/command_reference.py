@@ -53,7 +53,7 @@ def reference() -> str:
     ]
     parts = [INTRODUCTION, _table(("group", "commands"), index), COMMON, _arguments(common)]
     for title, names in GROUPS.items():
-        parts.append(f"## {title.capitalize()}")
+        parts.append(f"## {title[0].upper()}{title[1:]}")
         for name in names:
             parts += _section(top.commands[name], common)
     return "\n\n".join(parts) + "\n"

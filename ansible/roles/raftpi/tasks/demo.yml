@@ -32,7 +32,7 @@
         Without its cable, its LED blinks yellow, then red within {{ raftpi_demo_cut_off_s }} s. Of the others,
         one is blue and the rest are green. Writes continue.
     - kind: majority_lost
-      title: "3. Majority disconnected"
+      title: "3. Quorum lost"
       boards: majority
       cables: rest_of_majority
       action: pull
