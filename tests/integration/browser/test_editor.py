@@ -33,7 +33,6 @@ def test_a_set_point_is_changed_on_a_phone_with_two_taps(chromium, site, take_sc
     page.keyboard.type("12")
     save = editor.dialog.get_by_role("button", name="Save")
     assert save.bounding_box()["y"] + save.bounding_box()["height"] < ABOVE_KEYBOARD_PX
-    take_screenshot(Dashboard(visit), "editor", once="does not expire")
     save.tap()
     editor.expect_result("committed", "Saved")
     assert site.client.get(SET_POINT).value == b"12"

@@ -27,7 +27,6 @@ def logged_in(chromium, site):
         log_in(visits[-1], add_token(site.tokens, name, "limited", read=["*"], write=["home/"]))
         return Editor(visits[-1].page), Dashboard(visits[-1])
 
-    site.client.forget("home/", prefix=True)
     yield open_as
     for visit in visits:
         visit.close()
@@ -48,11 +47,11 @@ def delete(editor, key):
     editor.expect_result("committed", "Deleted")
 
 
-def test_a_user_sees_who_has_changed_a_set_point_and_puts_it_back(site, logged_in):
-    site.client.put("home/heating", "21")
-    (anna, _), (carla, _) = logged_in("anna", **PHONE), logged_in("carla")
-    anna.open("home/heating").fill("22")
-    carla.open("home/heating").fill("30")
+def test_a_user_sees_who_has_changed_a_set_point_and_puts_it_back(site, logged_in, take_screenshot):
+    site.client.put("home/bath/set-point", "21")
+    (anna, phone), (carla, _) = logged_in("anna", **PHONE), logged_in("carla")
+    anna.open("home/bath/set-point").fill("22")
+    carla.open("home/bath/set-point").fill("30")
     carla.press("Save")
     carla.expect_result("committed", "Saved")
     anna.press("Save")
@@ -60,16 +59,17 @@ def test_a_user_sees_who_has_changed_a_set_point_and_puts_it_back(site, logged_i
     expect(question).to_contain_text(re.compile(f"30.*Changed by .*carla.* {TODAY}", re.S))
     anna.press("Discard mine")
 
-    anna.button("home/heating").tap()
+    anna.button("home/bath/set-point").tap()
     expect(anna.author).to_contain_text("carla")
+    take_screenshot(phone, "editor")
     anna.earlier.get_by_role("button", name="21").tap()
     expect(anna.field).to_have_value("21")
-    assert site.client.get("home/heating").value == b"30"
+    assert site.client.get("home/bath/set-point").value == b"30"
     assert accessibility_problems(anna.page) == []
     anna.press("Save")
     anna.expect_result("committed", "Saved")
-    assert site.client.get("home/heating").value == b"21"
-    carla.open("home/heating")
+    assert site.client.get("home/bath/set-point").value == b"21"
+    carla.open("home/bath/set-point")
     expect(carla.author).to_contain_text("anna")
     expect(carla.earlier.get_by_role("button")).to_contain_text(["30", "21"])
 
@@ -105,6 +105,7 @@ def test_undo_overwrites_nothing(open_editor, client):
 
 
 def test_recent_changes_bring_back_a_deleted_key(site, logged_in):
+    site.client.forget("home/", prefix=True)  # what other tests have left
     for key, value in {b"home/\xff": b"\xfe\0", "home/<b>": "<i>", "safe/pin": "1234"}.items():
         site.client.put(key, value)
         site.client.delete(key)
