@@ -14,6 +14,7 @@ from raftpi.health.disk_space import FREE_SPACE_REMEDY, needed_free_bytes
 from raftpi.health.lock_pause import waiting_problem
 from raftpi.health.problem_kinds import Kind
 from raftpi.node import Node
+from raftpi.one_board.wishes import WISH, is_stop, key_of
 from raftpi.status import ProblemStatus
 from raftpi.system.mounts import MOUNTINFO, Mount, device_number, find_mount
 
@@ -53,12 +54,21 @@ def disk_problems(config: Config, data_bytes: int) -> Iterator[ProblemStatus]:
 
 
 def waiting_problems(node: Node, pause_us: int) -> Iterator[ProblemStatus]:
-    """Yield the services and jobs that wait in a pause of locks of which this time is left."""
+    """Yield the services and jobs that wait in a pause of locks of which this time is left.
+
+    A job stays in the queue when the owner stops it, but will not run.
+    """
     read = StateRead(locks=True, prefix=RESERVED_PREFIX, exact=False, after_name=b"", revision=0)
     for lock in node.machine.state_page(read).locks:
-        if lock.waiting_count:
-            name = lock.name.removeprefix(RESERVED_PREFIX).decode(errors="replace")
+        name = lock.name.removeprefix(RESERVED_PREFIX).decode(errors="replace")
+        if lock.waiting_count and not _is_stopped(node, name):
             yield waiting_problem(name, pause_us)
+
+
+def _is_stopped(node: Node, name: str) -> bool:
+    key = key_of(name, WISH).encode()
+    read = StateRead(locks=False, prefix=key, exact=True, after_name=b"", revision=0)
+    return any(is_stop(wish.value or b"") for wish in node.machine.state_page(read).keys)
 
 
 def check_next_start(running: Config, stored: Config) -> None:

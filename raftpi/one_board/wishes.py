@@ -96,17 +96,22 @@ def returns_text(count: int) -> str:
     return json.dumps({"count": count})
 
 
-def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
-    """Return what these keys say of an entry.
+def is_stop(value: bytes) -> bool:
+    """Return whether a value of the key WISH is a stop.
 
     A wish that cannot be read counts as a stop, since somebody may have typed one by hand.
     """
+    return _fields(value).get("is_stopped") is not False
+
+
+def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
+    """Return what these keys say of an entry."""
     found = {key.key: key for key in keys}
     wishes = Wishes()
     if wish := found.get(key_of(name, WISH).encode()):
-        fields = _fields(wish)
+        fields = _fields(wish.value)
         wishes = wishes._replace(
-            is_stopped=fields.get("is_stopped") is not False,
+            is_stopped=is_stop(wish.value),
             revision=wish.revision,
             is_name_unknown=fields.get("is_name_unknown") is True,
         )
@@ -114,17 +119,17 @@ def wishes_in(keys: "Iterable[Entry]", name: str) -> Wishes:
         if isinstance(started_s, int) and started_s > 0:
             wishes = wishes._replace(started_s=started_s)
     if move := found.get(key_of(name, MOVE).encode()):
-        fields = _fields(move)
+        fields = _fields(move.value)
         is_accepted = fields.get("is_accepted") is True
         is_done = fields.get("is_done") is True
         board = str(fields.get("board"))
         wishes = wishes._replace(move=Move(board, is_accepted, move.revision, is_done))
     if returns := found.get(key_of(name, RETURNS).encode()):
-        count = _fields(returns).get("count")
+        count = _fields(returns.value).get("count")
         if isinstance(count, int) and count > 0:
             wishes = wishes._replace(return_count=count)
     if standbys := found.get(key_of(name, STANDBYS).encode()):
-        boards = _fields(standbys).get("boards")
+        boards = _fields(standbys.value).get("boards")
         if isinstance(boards, list):
             wishes = wishes._replace(standbys=Standbys(tuple(map(str, boards)), standbys.revision))
     return wishes
@@ -158,9 +163,9 @@ def stopped_names(keys: "Iterable[Entry]") -> list[str]:
     return names
 
 
-def _fields(key: "Entry") -> dict[str, object]:
+def _fields(text: bytes) -> dict[str, object]:
     try:
-        value = json.loads(key.value)
+        value = json.loads(text)
     except (ValueError, RecursionError):
         return {}
     return value if isinstance(value, dict) else {}

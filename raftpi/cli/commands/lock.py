@@ -107,7 +107,14 @@ def _run_once(arguments: "Namespace", guard: Guard) -> int:
             print_note(f"{arguments.name} is new, and first due at {first}")
             return 0
         attempt = partial(_run_program, held, arguments.program, guard)
-        result = job.run_if_due(client, held, arguments.calendar, board, attempt)
+
+        def tell_pause() -> None:
+            if pause := _pause(client):
+                print_note(f"{arguments.name} is due, but waits: {pause}")
+
+        result = job.run_if_due(
+            client, held, arguments.calendar, board, attempt, before_wait=tell_pause
+        )
     if not isinstance(result, job.Skipped):
         return result
     if result is job.Skipped.LEFT_TO_ANOTHER_BOARD:

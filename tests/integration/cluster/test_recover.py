@@ -12,7 +12,9 @@ from raftpi.cli.main import main
 from raftpi.client import Client
 from raftpi.errors import DirectoryRefused, LockLost, RaftpiError
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.one_board.wishes import wish_text
 from tests.integration.cluster.waiting import status_of, wait_until_whole
+from tests.support.calendars import just_due
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -104,18 +106,26 @@ def test_an_operator_ends_the_pause_that_another_directory_has_made_long(
         words = ["lock", "--dir", str(three.directory), "--wait", "0", "job", "true"]
         assert subprocess.call([sys.executable, "-m", "raftpi", *words]) == 4
         assert "no lock is granted for another 25.3 h" in capfd.readouterr().err
+        words = ["once", "--dir", str(three.directory), "--calendar", just_due(), "job", "true"]
+        command = [sys.executable, "-m", "raftpi", *words]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as once:
+            wait_until(lambda: client.locks("one-board/"), "the job waits")
+            once.terminate()
+            assert "no lock is granted for another 25.3 h" in once.communicate()[1]
         with ThreadPoolExecutor() as pool:
             run(three, "status", "--check")
             assert "waits" not in capfd.readouterr().out
             lock = client.lock("one-board/heater", wait_s=60)
             waiting = pool.submit(lock.acquire)
-            wait_until(lambda: client.locks("one-board/"), "the service waits")
+            wait_until(lambda: client.locks("one-board/heater"), "the service waits")
             waits = "heater runs on no board, and waits for the pause of locks to end in 25.3 h"
             assert run(three, "status", "--check") == 1
             assert f"- {waits}: " in capfd.readouterr().out
             assert [run(three, "status"), run(three, "locks")] == [0, 0]
             shown = "".join(capfd.readouterr())
             assert (shown.count(waits), "perhaps" in shown) == (1, False)
+            client.put("one-board/heater/wish", wish_text(is_stopped=True))
+            assert client.status()[0].problems == ()
             assert run(three, "locks", "--end-pause") == 0
             assert capfd.readouterr().out == "locks are granted again\n"
             waiting.result()
