@@ -130,7 +130,7 @@ def with_calendar(run: Run, times: str, changed_s: int) -> Run:
     """Return the run of a job that has had this calendar since `changed_s`. Raises UsageError.
 
     Earlier times do not count, except a due time that both calendars have: the same calendar may
-    be spelled in two ways.
+    be spelled in two ways. Nor does a time of both count that has had its run in the stored zone.
     """
     if run.calendar == times:
         return run
@@ -138,7 +138,9 @@ def with_calendar(run: Run, times: str, changed_s: int) -> Run:
     began = calendar.shifted(run.began, -run.ahead_s())
     due = calendar.next_time(times, max(began, changed))
     old_due = run.due_time()
-    if old_due < due and calendar.first_time_from(times, old_due) == old_due:
+    if due <= run.began and due < old_due and _is_time_of(run.calendar, due):
+        due = calendar.first_time_from(times, min(old_due, calendar.shifted(run.began, 1)))
+    if old_due < due and _is_time_of(times, old_due):
         due = old_due
     if began < changed:
         run = _without_attempts(run)
@@ -154,18 +156,22 @@ def skipped_until(run: Run, until_s: int) -> Run:
     return _due_at(run, calendar.next_time(run.calendar, until))
 
 
+def _is_time_of(times: str, local: str) -> bool:
+    return calendar.first_time_from(times, local) == local
+
+
 def _without_attempts(run: Run) -> Run:
     """Return a run that gets no further attempt. Its failure stays until a success."""
     return run._replace(is_done=True, earlier_boards=(), failed_board=run.last_failed_board())
 
 
 def _due_at(run: Run, due: str) -> Run:
-    """Return the run with this local time as its next one.
+    """Return the run with this local time as its next one, in the more eastern of both zones.
 
-    A stored zone to the east is kept only if that time has passed there, as in `run_after`.
+    If that time has passed in the stored zone, `next` is the moment at which it comes here.
     """
     ahead_s = run.ahead_s()
-    if due > calendar.shifted(calendar.local_time(calendar.wall_s()), ahead_s):
-        ahead_s, run = 0, run._replace(west_since_s=None)
     began = calendar.shifted(calendar.local_time(run.began_s), ahead_s)
-    return run._replace(began=began, next=calendar.shifted(due, ahead_s))
+    if due <= calendar.shifted(calendar.local_time(calendar.wall_s()), ahead_s):
+        due = calendar.shifted(due, ahead_s)
+    return run._replace(began=began, next=due)

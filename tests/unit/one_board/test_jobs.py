@@ -505,6 +505,29 @@ def test_a_time_that_was_set_in_the_west_stays_in_the_east(cluster, times, is_st
     assert cluster.runs[1:] == [run]
 
 
+@pytest.mark.parametrize("east_times", ["12:00", "Mon..Fri 12:00"])
+@pytest.mark.parametrize("changed_s", [None, 1])
+def test_a_new_calendar_in_the_west_does_not_repeat_the_run_of_the_east(
+    cluster, east_times, changed_s
+):
+    cluster.look(times="12:00")
+    for _ in range(10):
+        cluster.now_s += 3 * HOUR_S
+        for zone, times in (NEW_YORK, "Mon..Fri 12:00"), (BERLIN, east_times):
+            os.environ["TZ"] = zone
+            time.tzset()
+            cluster.look(times=times, changed_s=changed_s)
+    assert cluster.runs == ["06-01 12:00", "06-02 12:00"]
+
+
+@pytest.mark.parametrize(
+    ("old", "times", "hours"), [("12:00", "09:00", [3]), ("hourly", "*:00", [1, 2, 3, 4])]
+)
+def test_a_new_calendar_counts_at_once_after_a_change_to_the_west(cluster, old, times, hours):
+    cluster.look(times=old)  # at 06:00 in New York
+    assert hours_with_runs(cluster, [NEW_YORK], times, 4) == hours
+
+
 def test_a_name_that_fills_a_key_needs_no_longer_key(cluster):
     def get(key):
         if len(key) > len(KEY):
