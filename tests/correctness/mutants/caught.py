@@ -33,7 +33,7 @@ CAUGHT: dict[str, str] = {
     "earlier_leader_trusted": "tests/unit/verification/sim/test_long_ttl.py::test_a_renewal_by_an_earlier_release_holds",
     "empty_state_read": "tests/unit/node/test_rare_orders.py::test_a_node_that_has_just_started_does_not_answer_with_an_empty_state",
     "ending_outlives_term": "tests/unit/node/test_rare_orders.py::test_a_leader_that_is_elected_again_ends_a_lease_whose_end_was_lost",
-    "eviction_once_per_batch": "seed 5",
+    "eviction_once_per_batch": "seed 10",
     "expiry_forwarded": "seed 2",
     "expiry_tried_once": "tests/unit/node/test_leases.py::test_a_lease_ends_although_the_leadership_is_being_transferred_when_its_time_is_over",
     "figure_eight": "tests/unit/raft/test_replication.py::test_an_entry_of_an_old_term_is_not_committed_by_counting_replicas",

@@ -2,11 +2,14 @@
 
 import os
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
-from raftpi.verification.sim.plan import command_for
+from raftpi.verification.sim.coordination_client import ClientFaults
+from raftpi.verification.sim.plan import command_for, with_recovery
 from raftpi.verification.sim.run import run_seed, run_seeds
+from raftpi.verification.sim.virtual_time import SeededRandom
 from tests.correctness.mutants.mutant import RECOVERY_RUNS
 from tests.support.soak import soak_size
 
@@ -63,6 +66,11 @@ def test_the_same_seed_takes_the_same_course() -> None:
     assert command_for(1, RECOVERY_RUNS) == "raftpi sim --seed 1 --recovery"
 
 
-@pytest.mark.soak
 def test_the_end_of_a_long_fault_starts_no_client_that_is_done() -> None:
-    assert run_seed(983, RECOVERY_RUNS).text == ""
+    client = Mock(**{"machine.is_running": False, "number": 1})
+    workload = with_recovery(0).coordination
+    faults = ClientFaults([client], workload, Mock(), Mock(), SeededRandom("faults"))
+    faults.stop()
+    client.start.reset_mock()
+    faults._end(client)
+    client.start.assert_not_called()
