@@ -41,7 +41,7 @@ CAUGHT: dict[str, str] = {
     "forget_leaves_values": "seed 4",
     "full_answer_skips": "tests/unit/kv/test_watch_buffer.py::test_a_revision_is_never_divided",
     "gap_not_reported": "seed 4",
-    "grant_renews": "seed 5",
+    "grant_renews": "seed 8",
     "growth_stays_booked": "seed 0",
     "heartbeat_uncapped": "tests/unit/raft/test_heartbeats.py::test_a_heartbeat_commits_no_more_than_what_matched_there",
     "heartbeats_before_no_op": "tests/unit/raft/test_replication.py::test_a_new_leader_sends_its_no_op_before_its_heartbeats",
