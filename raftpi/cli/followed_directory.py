@@ -33,6 +33,16 @@ if TYPE_CHECKING:
 RELOAD_WITH_LOCK = '/bin/sh -c "$1" sh "$2" </dev/null; exit $?'
 
 
+def _open_store(path: Path) -> DirectoryStore:
+    """Open the directory, and create it if it is missing. Raises OSError, Refused, UsageError."""
+    if not path.exists() and os.access(path.parent, os.W_OK):
+        path.mkdir()
+        sync_directory(path.parent)
+    if not path.is_dir() or not os.access(path, os.W_OK):
+        raise UsageError(f"--file: {path} is no directory, or you may not write there")
+    return DirectoryStore(path)
+
+
 class FollowedDirectory(Follower):
     """A directory that follows a prefix. It is locked until `close`."""
 
@@ -43,18 +53,13 @@ class FollowedDirectory(Follower):
         UsageError.
         """
         path = Path(os.path.realpath(name))
-        if not path.exists() and os.access(path.parent, os.W_OK):
-            path.mkdir()
-            sync_directory(path.parent)
-        if not path.is_dir() or not os.access(path, os.W_OK):
-            raise UsageError(f"--file: {path} is no directory, or you may not write there")
         self._prefix, self._timeout_us = prefix, timeout_us
         # The write of each key whose value its file has had since the start of this command.
         self._applied: dict[bytes, Write] = {}
         self._versions: dict[bytes, Version | None] = {}
         self._refused_names: set[bytes] = set()
         self._told_notes: set[str] = set()
-        self._store = DirectoryStore(path)
+        self._store = _open_store(path)
         super().__init__(path, options, self._store.reload_note, self._store.reload_time)
         try:
             with suppress(OSError):  # the first update tries it again, and reports that
@@ -90,7 +95,7 @@ class FollowedDirectory(Follower):
         self._versions = self._present_versions()
         try:
             if not self._store.is_in_place():
-                before, self._store = self._store, DirectoryStore(self._path)
+                before, self._store = self._store, _open_store(self._path)
                 before.close()
             self._store.check_no_reload()
             self._finish()
@@ -187,7 +192,8 @@ class FollowedDirectory(Follower):
         for name in names:
             with about(name), self._store.files.reading(name) as file:
                 if file is not None:
-                    new.create(name, pieces_of(file), read_permissions(file.fileno()))
+                    with suppress(FileExistsError):  # see NAME_ERRORS
+                        new.create(name, pieces_of(file), read_permissions(file.fileno()))
 
     def _finish(self) -> None:
         if self._store.finish(needs_reload=bool(self._options.reload)):

@@ -20,10 +20,13 @@ from raftpi.system.portable import sync_file
 PART_BYTES = 255
 # To remove a tree takes a descriptor and a recursion for each level.
 PART_COUNT = 64
+# The longest path that both Linux and macOS accept.
+NAME_BYTES = 1023
 PIECE_BYTES = 64 * 1024
 DIRECTORY_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
-# How a file system refuses a name, as FAT does a name with a colon.
-NAME_ERRORS = (errno.EINVAL, errno.EILSEQ, errno.ENAMETOOLONG)
+# How a file system refuses a name, as FAT does a name with a colon. Where case is ignored, as
+# there and on macOS, the file of another key may have the name already.
+NAME_ERRORS = (errno.EINVAL, errno.EILSEQ, errno.ENAMETOOLONG, errno.EEXIST)
 REFUSED_NAME = "the file system refuses its name"
 # How `open` says that there is nothing at a name, or a file or a link in place of a directory.
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
@@ -47,6 +50,8 @@ def name_fault(name: bytes) -> str | None:
         return f"a part of it has more than {PART_BYTES} bytes"
     if len(parts) > PART_COUNT:
         return f"it has more than {PART_COUNT} parts"
+    if len(name) > NAME_BYTES:
+        return f"it has more than {NAME_BYTES} bytes"
     return None
 
 

@@ -13,6 +13,7 @@ import pytest
 
 from raftpi.cli import followed_plan, followed_tree
 from raftpi.cli.followed_directory import FollowedDirectory
+from raftpi.cli.followed_file import FollowedFile
 from raftpi.cli.followed_loop import TRY_LIMIT_COUNT, Options
 from raftpi.cli.followed_store import HIDDEN
 from raftpi.errors import NewerVersion, Refused
@@ -35,6 +36,15 @@ def site(tmp_path, monkeypatch):
 
 def loaded():
     return Path("loaded").read_text().splitlines()
+
+
+def ignoring_case(function):
+    """Let a function of `os` treat the names of keys as macOS and FAT do."""
+
+    def call(*arguments, **options):
+        return function(*(a.lower() if isinstance(a, bytes) else a for a in arguments), **options)
+
+    return call
 
 
 def test_names_and_contents_are_exact(site):
@@ -131,8 +141,9 @@ def test_an_edit_stays_until_its_own_key_is_written_or_the_command_starts(site, 
         (Path.unlink, False),
         (lambda path: shutil.rmtree(path.parent), False),
         (lambda path: (shutil.rmtree(path.parents[1]), path.parents[1].mkdir()), False),
+        (lambda path: shutil.rmtree(path.parents[1]), False),
     ],
-    ids=["edit", "file deleted", "subdirectory deleted", "directory replaced"],
+    ids=["edit", "file deleted", "subdirectory deleted", "directory replaced", "directory deleted"],
 )
 def test_a_change_by_hand_is_noticed_and_undone(site, edit, undoes_edits):
     site.start(undoes_edits=undoes_edits)
@@ -188,6 +199,23 @@ def test_a_key_that_cannot_be_a_file_is_told_once_and_stops_no_other(site, name,
     assert files_in(site.path.parent) == {"site/good/a": b"2"}
     (note,) = capsys.readouterr().err.splitlines()
     assert note.endswith(f" gets no file: {fault}")
+
+
+def test_a_name_that_is_too_long_for_a_path_gets_no_file():
+    assert followed_tree.name_fault(b"/".join([b"x" * 255] * 4)) is None
+    assert followed_tree.name_fault(b"/".join([b"x" * 255] * 17)) == "it has more than 1023 bytes"
+
+
+def test_keys_that_the_file_system_takes_for_one_name_stop_no_other(site, monkeypatch, capsys):
+    for name in ("open", "lstat", "replace"):
+        monkeypatch.setattr(os, name, ignoring_case(getattr(os, name)))
+    site.write({"README": b"1", "Readme": b"2", "good": b"1"})
+    site.turn()
+    assert (site.turn(), site.files()) == ("", {"readme": b"1", "good": b"1"})
+    assert "site/Readme gets no file: the file system refuses its name" in capsys.readouterr().err
+    site.start(check="true")
+    site.follow({"good": b"2"})
+    assert site.files()["good"] == b"2"
 
 
 def test_a_name_that_the_file_system_refuses_stops_no_other(site, monkeypatch, capsys):
@@ -388,3 +416,9 @@ def test_wrong_arguments_are_explained(site, run, words, text):
     code, _, note = run("watch", *words, "--endpoints", site.cluster.endpoints[0])
     assert code == 2
     assert text in note
+
+
+@pytest.mark.parametrize(("key", "has_hint"), [(b"site/", True), (b"site", False)])
+def test_a_forgotten_slash_after_a_new_directory_gets_a_hint(site, key, has_hint, capsys):
+    FollowedFile("new", key, Options())._update(site.client)
+    assert ("end both with /" in capsys.readouterr().err) == has_hint
