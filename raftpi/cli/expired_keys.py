@@ -11,6 +11,10 @@ from raftpi.recovery.backup_file import KeyFile
 from raftpi.system import clock
 from raftpi.system.date import Date
 
+# A key may end this much later than its file says, as after an import that took long, or an
+# election. It also ends later by a part of its time, which allows for the drift of clocks.
+LATE_MS, LATE_PERCENT = 600_000, 10
+
 
 class UnexpiredKeys:
     """The keys of a file that are not known to have expired at one moment.
@@ -47,13 +51,14 @@ class UnexpiredKeys:
                 self.expired.append(item.key)
 
     def is_kept_by(self, found: TimeToLive | None, left_ms: int) -> bool:
-        """Return whether a key of the cluster expires, and not before the file's key would.
+        """Return whether a key of the cluster expires with the file's key, or a little later.
 
         `found` is what the cluster has just said of it, and `left_ms` what this object has yielded.
         """
         if found is None or found.left_s is None:
             return False
-        return 1000 * found.left_s + (clock.now_us() - self._now_us) / 1000 >= left_ms
+        late_ms = 1000 * found.left_s + (clock.now_us() - self._now_us) / 1000 - left_ms
+        return 0 <= late_ms <= LATE_MS + left_ms * LATE_PERCENT / 100
 
     def report(self) -> None:
         """Say what has become of a backup's keys with a TTL, once all keys were read."""

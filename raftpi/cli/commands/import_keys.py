@@ -217,7 +217,7 @@ def write_differences(
         check_rights(target.client, [*wanted.values, *changes.deleted])
         check_sizes(target, wanted)
         if wanted.values:
-            try_largest_value(target.client, wanted)
+            try_largest_value(target.client, wanted, gets_room=bool(changes.deleted))
         _write_in_batches(KeyWriter(target, wanted.values), changes)
     _print_result(arguments, changes, damage)
 
@@ -233,9 +233,9 @@ def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> Non
 
 def _write_in_batches(writer: KeyWriter, changes: Changes) -> None:
     try:
+        writer.delete(changes.deleted)  # first, because these keys may have filled the store
         writer.write_lasting(changes.lasting)
         writer.write_expiring(changes.expiring)
-        writer.delete(changes.deleted)
     except RaftpiError as error:
         advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"
         print_note(f"{writer.done_count} of {changes.count} are done{advice}")

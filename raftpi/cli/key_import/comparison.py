@@ -13,6 +13,7 @@ from raftpi.cli.node_read import read_keys
 from raftpi.cli.output import shown
 from raftpi.command import Delete, Put
 from raftpi.errors import PermissionDenied, Refused
+from raftpi.formats.fixed_texts import DATA_LIMIT
 from raftpi.text import common_prefix
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ def _is_kept(
     keys: list[bytes],
     left_ms: int,
 ) -> bool:
-    """Return whether the cluster has these keys with their values, and one TTL that is long enough.
+    """Return whether the cluster has these keys with their values, and one TTL that fits the file.
 
     If not, all of them are written again, so that they still expire together.
     """
@@ -157,13 +158,17 @@ def check_sizes(target: TargetCluster, wanted: WantedKeys) -> None:
         )
 
 
-def try_largest_value(client: "Client", wanted: WantedKeys) -> None:
-    """Raise Refused if the cluster would not store it now. The write that asks changes nothing."""
+def try_largest_value(client: "Client", wanted: WantedKeys, *, gets_room: bool) -> None:
+    """Raise Refused if the cluster would not store it. The write that asks changes nothing.
+
+    `gets_room`: keys will be deleted before, so a full store is no reason.
+    """
     key = wanted.largest_key
     try:
         client.submit(Put(key=key, value=wanted.values[key], revision=NEVER))
     except Refused as error:
-        raise _refusal(key, error) from error
+        if not (gets_room and DATA_LIMIT in str(error)):
+            raise _refusal(key, error) from error
 
 
 def _refusal(key: bytes, reason: object) -> Refused:

@@ -23,8 +23,8 @@ LARGE_BYTES = 32 * 1024 * 1024
 class WantedKeys:
     """The keys that the cluster shall have.
 
-    `values` has all of them. `groups` has those with a TTL, by their lease in the file and the
-    milliseconds that are left of it. `revisions` are those of these keys in the file.
+    `values` has all of them. `groups` has those with a TTL, by their lease in the file, or else
+    their name, and the milliseconds that are left. `revisions` are those of these keys in the file.
     """
 
     def __init__(
@@ -39,7 +39,7 @@ class WantedKeys:
         Raises `mistake(reason)` for the first wrong one, and Refused if they cannot fit.
         """
         self.values = SpooledValues(target)
-        self.groups: dict[tuple[int, int], list[bytes]] = defaultdict(list)
+        self.groups: dict[tuple[int | bytes, int], list[bytes]] = defaultdict(list)
         self.revisions: dict[bytes, int] = {}
         self.largest_key, self.largest_bytes = b"", -1
         size_bytes = 0
@@ -52,7 +52,7 @@ class WantedKeys:
             self.values[key] = value
             if isinstance(item, ExpiringItem):
                 self.revisions[key] = item.revision
-                group = self.groups[item.lease, item.left_ms]
+                group = self.groups[item.lease or key, item.left_ms]
                 group.append(key)
                 if len(group) > TRANSACTION_COUNT:
                     raise mistake(f"more than {TRANSACTION_COUNT} keys have the lease {item.lease}")

@@ -293,6 +293,28 @@ def test_an_export_replaces_a_ttl_that_would_end_too_early(run, client):
     assert run("import keys")[:2] == (0, "1 key written\n")
 
 
+@pytest.mark.parametrize("save", ["export", "backup -"])
+def test_a_ttl_that_was_made_much_longer_is_shown_and_put_back(run, client, save):
+    client.put("code", "1234", ttl_s=DAY_S)
+    Path("keys").write_text(run(save)[1])
+    client.put("code", "1234", ttl_s=DAY_S + 60)
+    assert run("import keys")[:2] == (0, NOTHING)
+    client.put("code", "1234", ttl_s=300 * DAY_S)
+    assert run("import keys --dry-run")[1].startswith("change code (gets a TTL of ")
+    assert run("import keys")[:2] == (0, "1 key written\n")
+    assert round(client.ttl("code").left_s / DAY_S) == 1
+    assert run("import keys")[:2] == (0, NOTHING)
+
+
+def test_a_key_with_left_ms_but_no_lease_gets_its_own_ttl(run, client):
+    lines = ({"key": key, "value": "1", "left_ms": 1000 * DAY_S} for key in "ab")
+    Path("keys").write_text("\n".join(map(json.dumps, lines)))
+    assert run("import keys")[:2] == (0, "2 keys written\n")
+    assert (sharing(client), round(client.ttl("b").left_s / DAY_S)) == ([["a"], ["b"]], 1)
+    Path("keys").write_text('{"key": "a", "value": "1", "ttl": 60}')
+    assert "left_ms" in run("import keys")[2]
+
+
 def test_a_list_does_not_make_keys_lasting(run, client):
     client.put("door/owner", "4711")
     client.put("door/guest", "1234", ttl_s=DAY_S)
@@ -319,3 +341,23 @@ def test_keys_that_can_never_fit_are_refused_before_all_are_read(run, client, mo
     write(dict.fromkeys("abcd", bytes(1000)))
     code, _, err = run("import site --prefix site/")
     assert (code, "the first 3 keys alone take more memory" in err) == (1, True)
+
+
+@pytest.mark.parametrize("words", ["restore keys --prefix site/", "import site --prefix site/"])
+def test_delete_makes_room_in_a_full_store(make_cluster, tmp_path, monkeypatch, words):
+    monkeypatch.chdir(tmp_path)
+    small = make_cluster(1)
+    with Path(small.node(1).config).open("a", encoding="utf-8") as config:
+        config.write("\n[store]\nlimit_bytes = 200000\n")
+    small.start()
+    where = ["--dir", str(small.directory), "--timeout", "30"]
+    good = {b"good": bytes(120_000)}
+    write(good)
+    with Client(small.endpoints(), timeout_s=30) as client:
+        client.put("site/good", good[b"good"])
+        assert main(["backup", "keys", *where]) == 0
+        client.delete("site/good")
+        client.put("site/wrong", bytes(120_000))
+        assert main([*words.split(), *where]) == 1
+        assert main([*words.split(), "--delete", *where]) == 0
+        assert values(client, b"site/") == good

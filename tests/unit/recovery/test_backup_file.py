@@ -165,7 +165,7 @@ def test_an_empty_file_has_no_keys() -> None:
         (b'{"key": "a", "value": "1"}\n{"key": "b", "value"', "line 2: no JSON: .*, at character"),
         (b'{"key": "", "value": "1"}', "line 1: the key is empty"),
         (b'{"key": "a", "value": "1", "ttl": 5}', "line 1: 'ttl' does not belong here"),
-        (b'{"key": "a", "value": "1", "left_ms": 5}', "it needs lease and left_ms"),
+        (b'{"key": "a", "value": "1", "left_ms": "5"}', "must be whole numbers"),
         (b'{"key": "a", "value": "1", "lease": 5}', "'lease' does not belong here"),
         (b'{"key": "a", "value": "1", "lease": 5, "left_ms": 0}', "out of range"),
         (b'{"key": "a", "value_base64": "???"}', "line 1: value: "),
