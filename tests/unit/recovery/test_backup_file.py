@@ -292,6 +292,10 @@ ETCD = ETCD_HEADER + (
 CONSUL = [{"key": "bin", "flags": 7, "value": "/wA="}, {"key": "empty", "flags": 0, "value": ""}]
 PAGE = [{"key": "bin", "value": None, "value_base64": "/wA="}, {"key": "empty", "value": ""}]
 MARKED = {"key": "door/guest", "value": "1234", "revision": 7, "leased": True}
+UNMARKED = (
+    "FILE marks no key as expiring, so the keys that it writes are lasting. Lists of raftpi 0.10.0 "
+    "and earlier never have such marks"
+)
 
 
 @pytest.mark.parametrize(
@@ -302,7 +306,7 @@ MARKED = {"key": "door/guest", "value": "1234", "revision": 7, "leased": True}
         (
             json.dumps({"items": PAGE[:1], "more": True}).encode()
             + json.dumps({"items": PAGE[1:], "more": False}).encode(),
-            [],
+            [UNMARKED],
         ),
         (
             json.dumps({"entries": [*PAGE, MARKED]}).encode(),
