@@ -4,7 +4,7 @@
 """
 
 import os
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,7 +13,7 @@ from raftpi.cli.followed_loop import COMMAND_LIMIT_S, CheckFailed, Follower, Opt
 from raftpi.cli.followed_plan import Keys, Plan, Write, shown_path
 from raftpi.cli.followed_state import DirectoryRecord, Source
 from raftpi.cli.followed_store import DirectoryStore, about
-from raftpi.cli.followed_tree import NAME_ERRORS, Tree, Version, pieces_of
+from raftpi.cli.followed_tree import DIRECTORY_FLAGS, NAME_ERRORS, Tree, Version, pieces_of
 from raftpi.cli.listed_keys import KeysInMemoryOrFile
 from raftpi.cli.output import print_line, print_note
 from raftpi.client.core.caller import Caller, Steps
@@ -22,7 +22,7 @@ from raftpi.client.core.watch_calls import current_revision
 from raftpi.client.tools.own_calls import make_call
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Unavailable, UsageError
 from raftpi.system.durable_file import sync_directory
-from raftpi.system.permissions import read_permissions
+from raftpi.system.permissions import Permissions, read_permissions, set_permissions
 from raftpi.system.shell_command import failure_of
 
 if TYPE_CHECKING:
@@ -33,10 +33,16 @@ if TYPE_CHECKING:
 RELOAD_WITH_LOCK = '/bin/sh -c "$1" sh "$2" </dev/null; exit $?'
 
 
-def _open_store(path: Path) -> DirectoryStore:
-    """Open the directory, and create it if it is missing. Raises OSError, Refused, UsageError."""
+def _open_store(path: Path, permissions: Permissions | None = None) -> DirectoryStore:
+    """Open the directory. If it is missing, create it with these permissions, or the usual ones.
+
+    Raises OSError, Refused and UsageError.
+    """
     if not path.exists() and os.access(path.parent, os.W_OK):
-        path.mkdir()
+        path.mkdir(0o777 if permissions is None else 0o700)
+        if permissions is not None:
+            with closing(Tree(os.open(path, DIRECTORY_FLAGS))) as made:
+                set_permissions(made.descriptor, permissions)
         sync_directory(path.parent)
     if not path.is_dir() or not os.access(path, os.W_OK):
         raise UsageError(f"--file: {path} is no directory, or you may not write there")
@@ -95,7 +101,8 @@ class FollowedDirectory(Follower):
         self._versions = self._present_versions()
         try:
             if not self._store.is_in_place():
-                before, self._store = self._store, _open_store(self._path)
+                permissions = read_permissions(self._store.files.descriptor)
+                before, self._store = self._store, _open_store(self._path, permissions)
                 before.close()
             self._store.check_no_reload()
             self._finish()
@@ -145,11 +152,13 @@ class FollowedDirectory(Follower):
         self._told_notes = set(notes)
 
     def _install(self, plan: Plan, keys: Keys) -> None:
+        if plan.record.changed_names and self._options.check:
+            with self._store.new_files() as copies:  # the check may change them
+                self._write_new_files(plan.record, keys, copies)
+                self._copy_files(plan.present.keys() - set(plan.record.writes), copies)
+                self._run_check(self._store.new_path)
         with self._store.new_files() as new:
             record = self._write_new_files(plan.record, keys, new)
-            if record.changed_names and self._options.check:
-                self._copy_files(plan.present.keys() - set(record.writes), new)
-                self._run_check(self._store.new_path)
             versions = {name: new.version(name) for name in record.writes}
             self._store.commit(record, new)
         self._store.finish(needs_reload=bool(self._options.reload))

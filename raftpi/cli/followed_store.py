@@ -111,8 +111,8 @@ class DirectoryStore:
         new.sync_names(record.writes)
         self._hidden.create(UNFINISHED, [pack_record(record)], None)
         self._hidden.sync_file(UNFINISHED)
-        self._hidden.sync_names()
-        self.files.sync_names()
+        self._hidden.sync_names()  # `next.json` must not reach the disk before `new/`
+        self.files.sync_names()  # nor a file before the hidden subdirectory
         self._rename(UNFINISHED, NEXT)
 
     def finish(self, *, needs_reload: bool) -> bool:
@@ -131,7 +131,7 @@ class DirectoryStore:
             self._install(record, new)
         self.files.sync_names(record.changed_names)
         self._rename(NEXT, RECORD)
-        self._hidden.sync_names()
+        self._hidden.sync_names()  # `new/` must not go before `next.json`
         self._remove_new_files()
         return True
 

@@ -154,6 +154,13 @@ def test_a_change_by_hand_is_noticed_and_undone(site, edit, undoes_edits):
     assert (site.turn(), site.files(), site.follower._examine()) == ("", {"d/a": b"1"}, False)
 
 
+def test_a_private_directory_that_was_deleted_comes_back_private(site):
+    site.path.chmod(0o750)
+    shutil.rmtree(site.path)
+    site.follow({"a": b"1"})
+    assert (site.files(), mode(site.path)) == ({"a": b"1"}, 0o750)
+
+
 def test_what_the_reload_does_to_a_file_causes_no_further_reload(site):
     site.start(undoes_edits=True, reload='echo more >> "$1"/a')
     site.follow({"a": b"1"})
@@ -311,6 +318,13 @@ def test_the_check_sees_all_files_under_their_names_before_any_is_installed(site
     assert files_in("seen") == site.files() == {"same": b"1", "d/changed": b"2", "added": b"2"}
     assert files_in("before") == {"same": b"1", "d/changed": b"1", "removed": b"1"}
     assert Path("place").read_text() == f"{site.path}/{HIDDEN}/new\n"
+
+
+@pytest.mark.parametrize("edit", ["echo more >>", "rm"])
+def test_what_the_check_does_to_a_file_is_not_installed(site, edit):
+    site.start(check=f'{edit} "$1"/a')
+    site.follow({"a": b"1"})
+    assert site.files() == {"a": b"1"}
 
 
 def test_a_refused_revision_changes_no_file_and_is_not_tried_for_ever(site):
