@@ -28,7 +28,7 @@ class UnexpiredKeys:
         self._source, self._prefixes = source, prefixes
         self._age_ms = least_age_ms(source.header, now)
         self._now_us = clock.now_us()
-        self._expiring_count = 0
+        self._has_ttls = False
 
     @property
     def has_age(self) -> bool:
@@ -37,14 +37,14 @@ class UnexpiredKeys:
 
     def __iter__(self) -> Iterator[Item]:
         """Read the file from its beginning. Raises what `KeyFile.items` does."""
-        self.expired, self._expiring_count = [], 0
+        self.expired = []
         for item in self._source.items():
             if not item.key.startswith(self._prefixes):
                 continue
             if not isinstance(item, ExpiringItem):
                 yield item
                 continue
-            self._expiring_count += 1
+            self._has_ttls = True
             if left := list(after([item], self._age_ms or 0)):
                 yield from left
             else:
@@ -65,8 +65,8 @@ class UnexpiredKeys:
         if self.expired:
             count = len(self.expired)
             print_note(f"keys that have expired since the backup are left out: {count}")
-        elif self._expiring_count and self._source.header is not None and not self.has_age:
+        elif self._has_ttls and self._source.header is not None and not self.has_age:
             print_note(
-                f"keys that get the whole time that was left at the backup: {self._expiring_count}"
-                ". Its age is unknown, because a clock was not synchronised then or is not now"
+                "the age of the backup is unknown, because a clock was not synchronised then or is "
+                "not now. So any key that is written gets the whole time that was left then"
             )

@@ -54,8 +54,11 @@ def difference_document(difference: KeyDifference) -> dict[str, object]:
 def print_difference(difference: KeyDifference) -> None:
     """Print a line with the action and the key, and the indented diff of its value."""
     heading = f"{difference.action} {shown(difference.key)}"
-    if difference.ttl_ms:
-        heading += f" (gets a TTL of {shown_duration(1000 * difference.ttl_ms)})"
+    ttl = shown_duration(1000 * difference.ttl_ms)
+    if difference.ttl_ms and difference.was_leased and difference.old == difference.new:
+        heading += f" (same value; gets a new TTL of {ttl}, with all keys that shared it)"
+    elif difference.ttl_ms:
+        heading += f" (gets a TTL of {ttl})"
     elif difference.was_leased:
         heading += " (has a TTL)" if difference.new is None else " (no longer expires)"
     lines = _diff_lines(difference.old or b"", difference.new or b"")

@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, TYPE_CHECKING, cast
@@ -17,7 +18,7 @@ from raftpi.cli.key_import.comparison import (
     find_changes,
     try_largest_value,
 )
-from raftpi.cli.key_import.directory import file_items, files_in
+from raftpi.cli.key_import.directory import file_items, files_in, is_left_out
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.transaction import commit, revert_command, transaction_of
 from raftpi.cli.key_import.wanted_keys import Changes, WantedKeys
@@ -51,9 +52,8 @@ def import_keys(arguments: "Namespace") -> int:
         if not arguments.file:  # `Path` would take it for the working directory
             raise UsageError("FILE must not be empty")
         if arguments.file != STANDARD and Path(arguments.file).is_dir():
-            _import_directory(target, Path(arguments.file))
-        else:
-            _import_file(target)
+            return _import_directory(target, Path(arguments.file))
+        _import_file(target)
     return 0
 
 
@@ -79,8 +79,8 @@ def _import_file(target: TargetCluster) -> None:
         write_differences(target, source, (b"",))
 
 
-def _import_directory(target: TargetCluster, directory: Path) -> None:
-    """Make the keys of the prefix equal to the files, in one transaction."""
+def _import_directory(target: TargetCluster, directory: Path) -> int:
+    """Make the keys of the prefix equal to the files, in one transaction. Return the exit code."""
     arguments = target.arguments
     for name in ("object", "values", "skip-leased", "skip-damaged"):
         if getattr(arguments, name.replace("-", "_")):
@@ -88,6 +88,8 @@ def _import_directory(target: TargetCluster, directory: Path) -> None:
     prefix = os.fsencode(arguments.prefix or "")
     if not prefix.endswith(b"/"):
         raise UsageError("a directory needs a prefix that ends with /, like --prefix site/")
+    if prefix.startswith((b"./", b"../")) or prefix.endswith(b"//"):
+        raise UsageError(f"--prefix is the start of keys, like site/, not the path {shown(prefix)}")
     files = files_in(directory)
     limit_bytes = target.value_limit_bytes()
     wanted = WantedKeys(target, file_items(directory, files, prefix, limit_bytes), (prefix,))
@@ -95,12 +97,13 @@ def _import_directory(target: TargetCluster, directory: Path) -> None:
     changes = find_changes(
         target, wanted, deletes_below=deletes_below, tells_lasting=True, keeps_old=True
     )
+    deleted = [key for key in changes.deleted if not is_left_out(key.removeprefix(prefix))]
+    changes = replace(changes, deleted=deleted)
     _note_spared(changes)
     check_sizes(target, wanted)
-    transaction = transaction_of(changes, limit_bytes)
     if arguments.dry_run:
-        _print_dry_run(arguments, changes, {})
-        return
+        return _preview_directory(arguments, changes, limit_bytes)
+    transaction = transaction_of(changes, limit_bytes)
     revision = revert = None
     if changes.count:
         _note_plan(arguments, changes)
@@ -108,9 +111,22 @@ def _import_directory(target: TargetCluster, directory: Path) -> None:
         revert = revert_command(target, prefix, revision)
     _print_result(arguments, changes, {"revision": revision, "revert": revert})
     if revert and not arguments.json:
-        print_line(f"to undo this, while the history reaches back that far: {revert}")
+        print_line(f"to undo this and later changes, while the history has them: {revert}")
     if revert and (lost := [key for key in changes.deleted if key in changes.found.leases]):
         print_note(f"`revert` does not bring back keys that had a TTL: {named_keys(lost)}")
+    return 0
+
+
+def _preview_directory(arguments: "Namespace", changes: Changes, limit_bytes: int) -> int:
+    """Print the changes, also if they do not fit into a transaction. Return the exit code."""
+    try:
+        transaction_of(changes, limit_bytes)
+    except Refused as refusal:
+        _print_dry_run(arguments, changes, {"refusal": str(refusal)})
+        print_note(str(refusal))
+        return refusal.exit_code
+    _print_dry_run(arguments, changes, {})
+    return 0
 
 
 @contextmanager
@@ -233,8 +249,7 @@ def _check_prefixes(prefixes: Iterable[bytes], *found: Collection[bytes]) -> Non
 
 def _write_in_batches(writer: KeyWriter, changes: Changes) -> None:
     try:
-        writer.delete(changes.deleted)  # first, because these keys may have filled the store
-        writer.write_lasting(changes.lasting)
+        writer.delete_and_write(changes.deleted, changes.lasting)
         writer.write_expiring(changes.expiring)
     except RaftpiError as error:
         advice = "" if isinstance(error, PermissionDenied) else "; run this again to continue"

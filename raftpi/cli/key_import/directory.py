@@ -19,7 +19,7 @@ def files_in(directory: Path) -> list[Path]:
     while directories:
         with os.scandir(directories.pop()) as entries:
             for entry in entries:
-                if entry.name.startswith("."):
+                if is_left_out(os.fsencode(entry.name)):
                     continue
                 path = Path(entry.path)
                 if entry.is_dir(follow_symlinks=False):
@@ -38,6 +38,11 @@ def files_in(directory: Path) -> list[Path]:
             "Nothing was changed"
         )
     return files
+
+
+def is_left_out(name: bytes) -> bool:
+    """Return whether a part of a relative path begins with a dot."""
+    return any(part.startswith(b".") for part in name.split(b"/"))
 
 
 def file_items(

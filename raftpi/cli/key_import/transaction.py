@@ -5,7 +5,7 @@ import shlex
 
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes
-from raftpi.cli.output import shown
+from raftpi.cli.output import print_note, shown
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
     HISTORY_LEVEL,
@@ -20,7 +20,10 @@ from raftpi.formats.units import shown_bytes
 
 # Each key needs a condition and an operation.
 MAX_KEY_COUNT = TRANSACTION_COUNT // 2
-_IN_PARTS = "Import one subdirectory at a time, each with its own --prefix"
+_IN_PARTS = (
+    "Import one subdirectory at a time, each with its own --prefix, or first change some of the "
+    "keys with `raftpi put` and `raftpi delete`"
+)
 
 
 def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
@@ -71,12 +74,14 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
 
 
 def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str | None:
-    """Return the command that undoes the import of this revision, or None unless it would work."""
+    """Return the command that undoes the import of this revision, or None and say why not."""
     if target.level < HISTORY_LEVEL:
+        print_note("the import is done, but `revert` cannot undo it: there is no history yet")
         return None
     try:
         target.client.revert(prefix, to=revision - 1, prefix=True, dry_run=True)
-    except RaftpiError:  # the import is done, and must not seem to have failed
+    except RaftpiError as error:  # the import is done, and must not seem to have failed
+        print_note(f"the import is done, but `revert` cannot undo it now: {error}")
         return None
     arguments = target.arguments
     options = ["--prefix", "--to", str(revision - 1)]

@@ -1,6 +1,7 @@
 """Writes any number of keys into a running cluster, in as few transactions as it allows."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from raftpi.cli.key_import.target import TargetCluster
@@ -37,9 +38,12 @@ class KeyWriter:
         self._target, self._values = target, values
         self._limit_count = TRANSACTION_COUNT
 
-    def write_lasting(self, keys: Iterable[bytes]) -> None:
-        """Write keys without a TTL."""
-        self._run_all(self._puts(keys), ttl_ms=0)
+    def delete_and_write(self, deleted: Iterable[bytes], lasting: Iterable[bytes]) -> None:
+        """Delete keys, and write keys without a TTL. A small change is one transaction.
+
+        The deletions come first, because those keys may have filled the store.
+        """
+        self._run_all(chain(map(Delete, deleted), self._puts(lasting)), ttl_ms=0)
 
     def write_expiring(self, groups: Sequence[ExpiringKeys]) -> None:
         """Write keys with a TTL. Each group gets one lease."""
@@ -49,10 +53,6 @@ class KeyWriter:
             groups = asyncio.run(self._write_small(groups))
         for group in groups:
             self._run_all(self._puts(group.keys), ttl_ms=group.ttl_ms)
-
-    def delete(self, keys: Iterable[bytes]) -> None:
-        """Delete keys."""
-        self._run_all(map(Delete, keys), ttl_ms=0)
 
     def _puts(self, keys: Iterable[bytes]) -> Iterator[Put]:
         return (Put(key=key, value=self._values[key]) for key in keys)

@@ -164,6 +164,22 @@ def test_a_node_that_does_not_tell_its_limit_gets_the_same_remedy(run, client, m
     assert (code, "Import one subdirectory at a time" in err, values(client)) == (1, True, {})
 
 
+def test_delete_leaves_out_names_with_a_dot(run, client):
+    client.transaction([Put(f".site/{name}", "old") for name in (".env", "a/.b/c", "gone.conf")])
+    write({".env": b"new", "b": b"new"})
+    assert run("import site --prefix .site/ --delete")[1].startswith("1 key written, 1 deleted")
+    assert values(client, b".site/") == {b".env": b"old", b"a/.b/c": b"old", b"b": b"new"}
+
+
+def test_a_dry_run_shows_also_more_differences_than_fit(run):
+    write(dict.fromkeys(map(str, range(501)), b""))
+    code, out, err = run("import site --prefix site/ --dry-run")
+    assert (code, out.count("add site/"), "at most 500 keys" in err) == (1, 501, True)
+    code, out, _ = run("import site --prefix site/ --dry-run --json")
+    document = json.loads(out)
+    assert (code, len(document["changes"]), "at most 500" in document["refusal"]) == (1, 501, True)
+
+
 def test_the_limit_counts_only_the_differences(run, client):
     write({f"{number}": b"1" for number in range(500)})
     assert run("import site --prefix site/")[1].startswith("500 keys written\nto undo this")
@@ -178,7 +194,9 @@ def test_the_printed_command_undoes_the_import(run, client, prefix):
     write({"added": b"new", "changed": b"new"})
     out = run(f"import site --delete --prefix={shlex.quote(prefix)}")[1]
     counts, advice = out.splitlines()
-    words = advice.removeprefix("to undo this, while the history reaches back that far: raftpi ")
+    words = advice.removeprefix(
+        "to undo this and later changes, while the history has them: raftpi "
+    )
     subprocess.run(["bash", "-c", f'"$0" -m raftpi {words}', sys.executable], check=True)
     assert (counts, values(client)) == ("2 keys written, 1 deleted", before)
 
@@ -191,7 +209,25 @@ def test_no_command_is_printed_that_would_refuse(run, client, monkeypatch, prefi
     monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
     client.put(f"{prefix}a", "old", ttl_s=ttl_s)
     write({"a": b"new"})
-    assert run(f"import site --prefix {prefix}")[:2] == (0, "1 key written\n")
+    code, out, err = run(f"import site --prefix {prefix}")
+    assert (code, out, "`revert` cannot undo it" in err) == (0, "1 key written\n", True)
+
+
+@pytest.mark.parametrize("prefix", ["./site/", "../site/", "site//"])
+def test_a_path_is_no_prefix(run, client, prefix):
+    write({"a": b"1"})
+    code, _, err = run(f"import site --prefix {prefix}")
+    assert (code, f"not the path {prefix}" in err, values(client)) == (2, True, {})
+
+
+def test_a_small_restore_is_one_revision(run, client):
+    client.transaction([Put("site/a", "good"), Put("site/b", "good")])
+    run("backup keys")
+    client.transaction([Put("site/a", "bad"), Put("site/b", "bad"), Put("site/c", "bad")])
+    with client.watch("site/", after=client.get("site/c").revision) as events:
+        run("restore keys --prefix site/ --delete")
+        changes = {change.key_text: change.value for change in events.wait(30).changes}
+    assert changes == {"site/a": b"good", "site/b": b"good", "site/c": None}
 
 
 def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
@@ -300,7 +336,7 @@ def test_a_ttl_that_was_made_much_longer_is_shown_and_put_back(run, client, save
     client.put("code", "1234", ttl_s=DAY_S + 60)
     assert run("import keys")[:2] == (0, NOTHING)
     client.put("code", "1234", ttl_s=300 * DAY_S)
-    assert run("import keys --dry-run")[1].startswith("change code (gets a TTL of ")
+    assert run("import keys --dry-run")[1].startswith("change code (same value; gets a new TTL of ")
     assert run("import keys")[:2] == (0, "1 key written\n")
     assert round(client.ttl("code").left_s / DAY_S) == 1
     assert run("import keys")[:2] == (0, NOTHING)
