@@ -141,7 +141,8 @@ class Trial:
         self.writes.clear()
 
     def check(self, before, after, presses, step):
-        seen = {self.opened_with} | {one["present"] for one in presses}
+        answers = [one for one in presses if one["label"] in ("Replace with mine", "Yes, delete")]
+        seen = {self.opened_with} | {one["present"] for one in answers}
         labels = {one["label"] for one in presses}
         for replaced, value, is_answered in self.writes:
             if replaced is None:
