@@ -23,7 +23,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Container, Hashable, Iterable, Mapping
 from functools import partial
 from http import HTTPStatus
-from urllib.parse import urlsplit
+from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -57,6 +57,8 @@ TEXT_COMMANDS = "/client/submit"
 DATA = (TEXT_COMMANDS, "/v1/kv/", "/v1/transaction", "/v1/leases", "/v1/locks/")
 # A program renews its lease every few seconds. That changes nothing, and must not wear out disks.
 RENEWAL = re.compile(r"/v1/leases/[0-9]+/renew")
+# What a revert or a forget applies to. Another parameter could be a token in the wrong place.
+LOGGED_PARAMETERS = ("prefix", "to")
 HEADERS = {
     b"x-content-type-options": b"nosniff",
     # With "no-referrer", a write of the page would have the origin "null".
@@ -164,10 +166,8 @@ class AccessControl:
             return
         if "refusal" in state:
             self._log_rejection(status, state["refusal"], client)
-        elif method not in READ_METHODS and (status >= 400 or not RENEWAL.fullmatch(path)):
-            user = state["user"] or client
-            kind = str(status) if status >= 400 else "data" if path.startswith(DATA) else path
-            self._log(kind, f"{user}: {method} {path!r}: {status}", "info", client)
+        elif method not in READ_METHODS:
+            self._log_write(scope, status, client)
 
     async def _run_lifespan(self, scope: Scope, receive: Receive, send: Send) -> None:
         following = asyncio.create_task(self._follow_tokens())
@@ -329,6 +329,23 @@ class AccessControl:
         if path == HEALTH:
             security[b"cross-origin-resource-policy"] = b"cross-origin"
         return [*headers, *((name, value) for name, value in security.items() if name not in given)]
+
+    def _log_write(self, scope: Scope, status: int, client: str) -> None:
+        """Write a line about a request that has failed or has changed something."""
+        path = scope["path"]
+        # Latin-1 keeps every byte.
+        query = dict(parse_qsl(scope["query_string"].decode("latin-1"), encoding="latin-1"))
+        if status >= 400:
+            kind = str(status)
+        elif RENEWAL.fullmatch(path) or query.get("dry_run") == "true":
+            return
+        else:
+            # Without the key at its end, or each key would have a limit of its own.
+            kind = "data" if path.startswith(DATA) else "/".join(path.split("/")[:3])
+        if logged := {name: query[name] for name in LOGGED_PARAMETERS if name in query}:
+            path += "?" + urlencode(logged, safe="/", encoding="latin-1")
+        user = scope["state"]["user"] or client
+        self._log(kind, f"{user}: {scope['method']} {path!r}: {status}", "info", client)
 
     def _log_rejection(self, status: int, reason: str, client: str) -> None:
         self._log(str(status), f"rejected a request from {client}: {reason}", "warning", client)

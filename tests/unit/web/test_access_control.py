@@ -369,6 +369,31 @@ def test_changes_and_rejected_requests_are_logged_but_not_reads(
     assert protected.admin not in "".join(protected.lines.texts)
 
 
+@pytest.mark.parametrize(
+    ("path", "query", "logged"),
+    [
+        ("/v1/revert/a", "dry_run=true", None),
+        ("/v1/revert", "prefix=a&to=7&dry%5Frun=true", None),
+        ("/v1/revert/a", "to=7&dry_run=false", "/v1/revert/a?to=7"),
+        ("/v1/revert", "prefix=a%2F%FF%0A&to=7", "/v1/revert?prefix=a/%FF%0A&to=7"),
+        ("/v1/forget", "prefix=a&token=secret&_=secret", "/v1/forget?prefix=a"),
+    ],
+)
+def test_the_journal_names_what_was_reverted_or_forgotten(
+    protected: ProtectedApplication, path: str, query: str, logged: str | None
+) -> None:
+    before = len(protected.lines.texts)
+    protected.ask("POST", path, token=protected.admin, query_string=query.encode())
+    assert protected.lines.texts[before:] == ([f"pi1 anna: POST '{logged}': 200"] if logged else [])
+
+
+def test_reverts_of_many_keys_give_few_lines(protected: ProtectedApplication) -> None:
+    before = len(protected.lines.texts)
+    for number in range(2 * access_control.LINE_BURST_COUNT):
+        protected.ask("POST", f"/v1/revert/{number}", token=protected.admin)
+    assert len(protected.lines.texts) - before == access_control.LINE_BURST_COUNT
+
+
 def test_renewals_are_logged_only_if_they_fail(protected: ProtectedApplication) -> None:
     before = len(protected.lines.texts)
     protected.ask("POST", "/v1/leases/17/renew", token=protected.admin)
