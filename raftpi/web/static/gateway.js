@@ -8,6 +8,7 @@ const SILENCE_MS = 2500; // the gateway sends an event at least once a second
 const CHECK_INTERVAL_MS = 250;
 const REQUEST_TIMEOUT_MS = 15_000;
 const KEPT_COUNT = 120; // of each kind of event
+const PROXY_REFUSAL = { detail: 'A proxy in front of the gateway asks for its password.' };
 
 /** What the gateway has sent. Every element of the page is drawn from this object alone. */
 export const state = {
@@ -67,8 +68,8 @@ async function exchange(path, options, read) {
   const noAnswer = () => { throw { detail: 'The gateway does not answer.', outcome: 'unknown' }; };
   const response = await send(path, options).catch(noAnswer);
   if (response.ok) return read(response).catch(noAnswer);
-  // The error page of a proxy does not say what has become of the request.
-  const problem = await response.json().catch(noAnswer);
+  // The error page of a proxy does not say what has become of the request, unless it asks for a password.
+  const problem = await response.json().catch(() => (response.status === 401 ? PROXY_REFUSAL : noAnswer()));
   throw { detail: problem.title, outcome: response.status < 500 ? 'failed' : 'unknown', ...problem };
 }
 

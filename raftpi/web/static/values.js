@@ -20,6 +20,13 @@ export function mayWrite(key) {
   return write || !!prefixes?.write.some((prefix) => key.startsWith(encodeKey(prefix)));
 }
 
+/** Return why the user may not write a key, which is given as in a URL, or ''. */
+export function whyNotWritable(key) {
+  if (mayWrite(key)) return '';
+  const prefixes = state.cluster.can.prefixes?.write ?? [];
+  return `your token may only ${prefixes.length ? `write keys that begin with ${prefixes.join(' or ')}` : 'read'}`;
+}
+
 /** Return the value of an entry of the HTTP API, or null if it is binary. */
 export const textOf = ({ value }) => (value === null || value.includes('\0') ? null : value);
 

@@ -5,6 +5,8 @@ import re
 from playwright.sync_api import Locator, Page, expect
 
 WRITES = re.compile(r"/v1/kv/.*\?revision=")
+READS = re.compile("/client/read/")
+NO_QUORUM = {"status": 503, "json": {"detail": "no quorum", "outcome": "failed"}}
 PHONE = {"viewport": {"width": 320, "height": 568}, "has_touch": True, "is_mobile": True}
 
 
@@ -48,6 +50,14 @@ class Editor:
     def expect_question(self, text: str) -> None:
         """Wait for a question of the dialog."""
         expect(self.dialog.get_by_role("group", name=text)).to_be_visible()
+
+    def pretend_feature_level(self, level: int) -> None:
+        """Load the page again, and let its events name this feature level."""
+        replaced = f"""text.replace(/"level":\\d+/, '"level":{level}')"""
+        self.page.add_init_script(
+            f"const parse = JSON.parse; JSON.parse = (text) => parse({replaced});"
+        )
+        self.page.reload()
 
     def add(self, name: str) -> None:
         """Open the dialog for a new key, and type its name."""

@@ -1,19 +1,22 @@
 """The history in the dashboard: who has changed a value, earlier values, and deleted keys."""
 
 import re
+import time
 
 import pytest
 from playwright.sync_api import expect
 
+from raftpi.kv.history import DEPTH_COUNT
 from raftpi.web.tokens import add_token
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.dashboard import Dashboard
-from tests.integration.browser.editor import PHONE, Editor
+from tests.integration.browser.editor import NO_QUORUM, PHONE, READS, WRITES, Editor
 from tests.integration.browser.token_gateway import log_in
 from tests.integration.browser.visit import Visit
 
 pytestmark = pytest.mark.slow
 
+HISTORY = re.compile("/v1/history/")
 TODAY = r"today at \d\d:\d\d"
 
 
@@ -38,6 +41,11 @@ def press_with_keyboard(dashboard, button):
     dashboard.tab_to("button", button)
     expect(dashboard.page.locator(":focus")).to_be_enabled()
     dashboard.page.keyboard.press("Enter")
+
+
+def lose_answer(route):
+    route.fetch()
+    route.abort()
 
 
 def delete(editor, key):
@@ -82,8 +90,10 @@ def test_the_keyboard_alone_brings_back_a_value_and_a_deleted_key(site, logged_i
     press_with_keyboard(dashboard, "off")
     expect(editor.earlier).to_be_visible()
     press_with_keyboard(dashboard, "eco")
+    expect(editor.page.locator(":focus")).to_be_enabled()
     editor.page.keyboard.press("Enter")  # on "Save"
     expect(editor.button("home/mode")).to_have_text("eco↵")
+    expect(editor.button("home/mode")).to_be_focused()
     editor.page.keyboard.press("Enter")
     for button in ("Delete", "Yes, delete"):
         press_with_keyboard(dashboard, button)
@@ -166,14 +176,175 @@ def test_below_feature_level_3_the_page_offers_no_history(open_editor, client):
     for value in "12":
         client.put("mode", value)
     editor = open_editor()
-    before, after = '"level":3', '"level":2'
-    editor.page.add_init_script(
-        f"const parse = JSON.parse; JSON.parse = (t) => parse(t.replace('{before}', '{after}'));"
-    )
-    editor.page.reload()
+    editor.pretend_feature_level(2)
     asked = []
     editor.page.on("request", lambda request: asked.append(request.url))
     delete(editor, "mode")
     expect(editor.results("committed").get_by_role("button")).to_have_count(0)
     expect(editor.keys).not_to_contain_text("Recent changes")
     assert not [url for url in asked if "/v1/history" in url]
+
+
+def test_an_unknown_undo_stays_unknown_when_the_next_try_fails(open_editor, client):
+    client.put("undone", "mine")
+    editor = open_editor()
+    delete(editor, "undone")
+    editor.page.route(WRITES, lose_answer, times=1)
+    editor.page.get_by_role("button", name="Undo", exact=True).click()
+    editor.expect_result("unknown", "may or may not")
+    editor.page.route(READS, lambda route: route.fulfill(**NO_QUORUM), times=1)
+    again = editor.page.get_by_role("button", name="Try again")
+    with editor.page.expect_response(READS):
+        again.click()
+    expect(again).to_be_enabled()
+    expect(editor.results("failed")).to_have_count(0)
+    assert client.get("undone").value == b"mine"
+    again.click()
+    editor.expect_result("committed", "Saved")
+
+
+def test_the_history_comes_after_an_outage(open_editor, client):
+    for value in ("eco", "off"):
+        client.put("outage", value)
+    editor = open_editor()
+    editor.page.route(HISTORY, lambda route: route.fulfill(**NO_QUORUM))
+    editor.open("outage")
+    expect(editor.dialog).to_contain_text("The history cannot be read: no quorum")
+    editor.page.unroute(HISTORY)
+    expect(editor.earlier).to_contain_text("eco")
+
+
+def test_a_slow_history_of_a_busy_key_is_shown_and_read_once_at_a_time(open_editor, client):
+    for value in ("first", "second"):
+        client.put("busy", value)
+    editor, held = open_editor(), []
+    editor.page.route(HISTORY, lambda route: held.append((route, route.fetch())))
+    with editor.page.expect_request(HISTORY):
+        editor.open("busy")
+    for value in ("third", "second", "fourth", "second"):
+        client.put("busy", value)
+        if value == "second":
+            expect(editor.present).to_be_hidden()
+        else:
+            expect(editor.present).to_contain_text(value)
+    ((route, response),) = held
+    route.fulfill(response=response)
+    expect(editor.earlier).to_contain_text("first")
+    expect(editor.author).to_have_count(0)  # that answer has an earlier change to the same value
+    while len(held) < 2:
+        editor.page.evaluate("new Promise(requestAnimationFrame)")
+    held[1][0].fulfill(response=held[1][1])
+    expect(editor.earlier).to_contain_text("fourth")
+    expect(editor.author).to_be_visible()
+    editor.page.unroute_all(behavior="ignoreErrors")
+
+
+def test_a_forget_is_named_only_while_it_is_the_reason_for_missing_values(open_editor, client):
+    for value in ("secret", "0"):
+        client.put("wifi/password", value)
+    client.forget("wifi/", prefix=True)
+    client.put("wifi/name", "new")
+    editor = open_editor()
+    editor.open("wifi/name")
+    expect(editor.author).to_contain_text("Created")
+    expect(editor.dialog).not_to_contain_text("erased")
+    editor.press("Cancel")
+    editor.open("wifi/password")
+    expect(editor.dialog).to_contain_text("Older values were erased by")
+    expect(editor.dialog).not_to_contain_text("secret")
+    for count in range(DEPTH_COUNT + 1):
+        client.put("wifi/password", str(count + 1))
+    expect(editor.dialog).to_contain_text("Older changes are not known.")
+
+
+def test_a_deleted_key_that_is_back_with_a_ttl_is_not_offered(open_editor, client):
+    for key in ("visit/back", "visit/gone"):
+        client.put(key, "1")
+        client.delete(key)
+    client.put("visit/back", "2", ttl_s=600)
+    editor = open_editor()
+    editor.filter.fill("visit/")
+    expect(editor.button("visit/back")).to_be_visible()
+    editor.keys.get_by_text("Recent changes").click()
+    expect(editor.changes.locator("b")).to_have_text(["visit/gone"])
+
+
+def test_recent_changes_follow_the_users_own_writes(open_editor, client):
+    client.put("own/key", "1")
+    editor = open_editor()
+    editor.filter.fill("own/")
+    editor.keys.get_by_text("Recent changes").click()
+    expect(editor.changes).to_contain_text(["Created"])
+    delete(editor, "own/key")
+    expect(editor.changes).to_contain_text(["Deleted"])
+    editor.page.get_by_role("button", name="Undo", exact=True).click()
+    expect(editor.changes).to_contain_text(["Created"])
+
+
+def test_an_earlier_value_replaces_typed_text_only_after_a_question(open_editor, client):
+    for value in ("20", "21", "22"):
+        client.put("typed", value)
+    editor = open_editor()
+    editor.open("typed").fill("a long\ntext")
+    for answer, text in (("Keep editing", "a long\ntext"), ("Use the earlier value", "21")):
+        editor.earlier.get_by_role("button", name="21").click()
+        editor.expect_question("Replace it with the earlier value?")
+        editor.press(answer)
+        expect(editor.field).to_have_value(text)
+    expect(editor.dialog.get_by_role("button", name="Save")).to_be_focused()
+    editor.field.press("Control+z")
+    expect(editor.field).to_have_value("21")
+    editor.earlier.get_by_role("button", name="20").click()
+    editor.press("Save")
+    editor.expect_result("committed", "Saved")
+    assert client.get("typed").value == b"20"
+
+
+def test_a_new_key_outside_the_users_prefixes_is_refused_with_them(site, logged_in):
+    editor, _ = logged_in("anna")
+    name = editor.dialog.get_by_role("textbox", name="Key")
+    editor.add("")
+    name.fill("Home/x")
+    editor.field.fill("1")
+    editor.press("Save")
+    editor.expect_result("failed", "your token may only write keys that begin with home/")
+    editor.press("Cancel")
+    editor.page.get_by_role("button", name="Open again").click()
+    name.fill("home/x")
+    editor.press("Save")
+    editor.expect_result("committed", "Saved")
+    assert site.client.get("home/x").value == b"1"
+
+
+@pytest.mark.parametrize("press", ["click", "key"])
+def test_a_double_press_on_an_earlier_value_saves_nothing(open_editor, client, press):
+    lines = "".join(f"line {number}\n" for number in range(7))
+    for value in (lines, "present"):
+        client.put(f"double/{press}", value)
+    editor = open_editor()
+    editor.open(f"double/{press}")
+    save = editor.dialog.get_by_role("button", name="Save")
+    editor.earlier.get_by_role("button").focus()
+    editor.page.clock.install()
+    editor.page.clock.pause_at(time.time() + 1)
+    editor.page.keyboard.press("Enter")
+    if press == "key":
+        editor.page.keyboard.press("Enter")
+    else:  # the field has grown, and has pushed this button under the finger
+        save.click(force=True)
+    assert editor.dialog.locator("form").get_attribute("data-editor-state") == "editing"
+    editor.page.clock.resume()
+    expect(editor.field).to_have_value(lines)
+    editor.press("Save")
+    editor.expect_result("committed", "Saved")
+    assert client.get(f"double/{press}").value == lines.encode()
+
+
+def test_a_delete_whose_answer_is_lost_can_be_undone(open_editor, client):
+    client.put("undone", "mine")
+    editor = open_editor()
+    editor.page.route(WRITES, lose_answer, times=1)
+    delete(editor, "undone")
+    editor.page.get_by_role("button", name="Undo", exact=True).click()
+    editor.expect_result("committed", "Saved")
+    assert client.get("undone").value == b"mine"

@@ -4,12 +4,11 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.integration.browser.accessibility import accessibility_problems
-from tests.integration.browser.editor import PHONE, WRITES
+from tests.integration.browser.editor import NO_QUORUM, PHONE, WRITES
 from tests.integration.browser.gateways import kill_gateway, start_gateways
 
 pytestmark = pytest.mark.slow
 
-NO_QUORUM = {"status": 503, "json": {"detail": "no quorum", "outcome": "failed"}}
 # Presses a button as soon as it appears, and again and again for longer than a question waits.
 KEEP_PRESSING = """async (label) => {
   const find = () => [...document.querySelectorAll('dialog button')]
@@ -223,3 +222,50 @@ def test_a_value_near_the_size_limit_is_saved(open_editor, client):
     editor.press("Save")
     editor.expect_result("committed", "Saved")
     assert len(client.get("large").value) == 1_048_570
+
+
+def test_a_key_that_expires_after_a_failed_save_can_get_its_ttl_again(open_editor, client):
+    client.put("guest", "1", ttl_s=600)
+    editor = open_editor()
+    editor.page.route(WRITES, lambda route: route.fulfill(**NO_QUORUM), times=1)
+    editor.open("guest").fill("2")
+    editor.press("Save")
+    editor.expect_result("failed", "no quorum")
+    editor.press("Cancel")
+    client.delete("guest")
+    editor.page.get_by_role("button", name="Open again").click()
+    editor.press("Save")
+    editor.press("Create it with a TTL of 10 min")
+    editor.expect_result("committed", "Saved")
+    assert (client.get("guest").value, client.ttl("guest").ttl_s) == (b"2", 600)
+
+
+def test_a_save_keeps_the_ttl_before_the_gateway_knows_the_feature_level(open_editor, client):
+    client.put("guest", "1", ttl_s=600)
+    editor = open_editor()
+    editor.pretend_feature_level(1)  # as a gateway says to which no node has answered yet
+    editor.open("guest").fill("2")
+    editor.press("Save")
+    editor.expect_result("committed", "Saved")
+    assert (client.get("guest").value, client.ttl("guest").ttl_s) == (b"2", 600)
+
+
+def test_a_proxy_that_refuses_its_password_is_named(open_editor, client):
+    client.put("a", "1")
+    editor = open_editor()
+    editor.page.route(WRITES, lambda route: route.fulfill(status=401, body="<h1>401</h1>"))
+    editor.open("a").fill("2")
+    editor.press("Save")
+    editor.expect_result("failed", "proxy in front of the gateway asks for its password")
+
+
+def test_the_second_click_of_a_double_click_presses_no_other_button(open_editor, client):
+    client.put("a", "1")
+    editor = open_editor()
+    editor.open("a").fill("2")
+    editor.page.keyboard.press("Escape")
+    editor.press("Keep editing")
+    editor.dialog.get_by_role("button", name="Save").hover()
+    editor.page.mouse.down(click_count=2)
+    editor.page.mouse.up(click_count=2)
+    assert editor.dialog.locator("form").get_attribute("data-editor-state") == "editing"

@@ -3,13 +3,12 @@
 The page's writes pass through the test, so it knows what each of them has replaced.
 """
 
-import re
 from random import Random
 
 import pytest
 from playwright.sync_api import expect
 
-from tests.integration.browser.editor import WRITES
+from tests.integration.browser.editor import READS, WRITES
 from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
@@ -17,7 +16,6 @@ pytestmark = pytest.mark.slow
 KEY = "random"
 STEP_COUNT = 70
 KEYS = ("Enter", "Enter", "Control+Enter", "Tab", "Shift+Tab", "Space", "Escape")
-READS = re.compile("/client/read/")
 # Notes each press of a button, with what the dialog has shown at that moment. Keys that
 # come after the dialog has closed are dropped, because they would open it again.
 NOTE_PRESSES = """() => {

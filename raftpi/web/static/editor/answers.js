@@ -6,7 +6,7 @@ const QUIET_MS = 700;
 
 let timer = 0; // runs until the buttons take an answer
 let isPressEarly = false;
-let wasClickInDialog = false;
+let firstClick = {};
 
 /** Take no answer until the user has pressed nothing for a moment. Call it for a new question. */
 export function delayAnswers() {
@@ -34,8 +34,9 @@ function noteKey(event) {
 /** The second half of a double click must not hit what the first half has uncovered or opened. */
 function noteClick(event) {
   const isInDialog = event.target.closest('dialog') !== null;
-  if (event.detail < 2) wasClickInDialog = isInDialog;
-  if (isInDialog === wasClickInDialog) return;
+  const button = event.target.closest('dialog button');
+  if (event.detail < 2) firstClick = { isInDialog, button };
+  if (isInDialog === firstClick.isInDialog && (!button || button === firstClick.button)) return;
   event.preventDefault();
   event.stopPropagation();
 }
@@ -44,11 +45,19 @@ addEventListener('click', noteClick, { capture: true });
 addEventListener('pointerdown', notePress, { capture: true });
 addEventListener('keydown', noteKey, { capture: true });
 
+export const areAnswersDelayed = () => timer !== 0;
+
+/** Whether the present click came too early to be an answer. Call it once for each click. */
+export function isClickEarly() {
+  const isEarly = areAnswersDelayed() || isPressEarly;
+  isPressEarly = false; // a screen reader clicks without a press
+  return isEarly;
+}
+
 export function answerButton(label, action, className = '') {
-  const onClick = () => {
-    if (timer === 0 && !isPressEarly) action();
-    isPressEarly = false; // a screen reader clicks without a press
+  const onClick = (event) => {
+    if (!isClickEarly()) action(event);
   };
-  return html`<button type="button" class=${className} aria-disabled=${timer !== 0}
+  return html`<button type="button" class=${className} aria-disabled=${areAnswersDelayed()}
     @click=${onClick}>${label}</button>`;
 }

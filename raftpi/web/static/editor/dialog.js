@@ -73,11 +73,11 @@ class Editor extends PageElement {
 
   /** Close the dialog, and show the result of its write, which may come later. */
   #finish(edit) {
-    const { stored, name, result } = edit;
+    const { key, name, result } = edit;
     const wasOpen = edit === this.edit;
     // The user has seen and answered a conflict in an open dialog.
     if (result && !(wasOpen && result.outcome === 'conflict')) {
-      showMessage(edit, { key: stored.key, name, result, action: this.#actionAfter(edit) });
+      showMessage(edit, { key, name, result, action: this.#actionAfter(edit) });
     }
     if (!wasOpen) return;
     this.edit = null;
@@ -89,19 +89,23 @@ class Editor extends PageElement {
 
   /** Return what the message of a closed `Edit` offers, if anything. */
   #actionAfter(edit) {
-    const { stored, name, original, result } = edit;
+    const { stored, key, name, original, result } = edit;
     const { replaced } = result;
-    if (replaced && !exists(result.wanted) && !replaced.expiry && mayPutBack(stored.key)) {
+    if (replaced && !exists(result.wanted) && !replaced.expiry && mayPutBack(key)) {
       const undo = () => {
         focusKeys();
-        putBack(edit, { key: stored.key, name, entry: replaced });
+        putBack(edit, { key, name, entry: replaced });
       };
       return { label: 'Undo', run: undo };
     }
     if (['pending', 'committed'].includes(result.outcome)) return undefined;
     const run = () => {
       removeMessage(edit);
-      this.#begin({ key: edit.isNew ? undefined : stored.key, name, original });
+      // The key may have expired by now, and an entry from the table does not tell its TTL.
+      const { expiry } = stored?.lastExisting ?? original;
+      this.#begin(
+        edit.isNew ? { name, original } : { key, name, original: { ...original, expiry } },
+      );
       this.edit.result = result;
       if (edit.hasTyped) this.edit.replaceValue(edit.value);
       this.draw();
@@ -135,7 +139,11 @@ class Editor extends PageElement {
   afterDraw() {
     if (!this.edit) return;
     const text = fieldText(this.edit).replace(/\r\n?/g, '\n');
-    if (this.#fields.value.value !== text) this.#fields.value.value = text;
+    const field = this.#fields.value;
+    if (field.value === text) return;
+    field.value = text;
+    // This ends the steps of Ctrl+Z, which would mix the former text into the new text.
+    if (!field.readOnly) field.replaceWith(field);
   }
 }
 

@@ -1,8 +1,8 @@
 // One use of the editor, from opening a key until its last write has ended. It draws nothing.
-import { encodeKey, endsOf, mayWrite, nameOf, textOf } from '../values.js';
+import { encodeKey, endsOf, mayWrite, nameOf, textOf, whyNotWritable } from '../values.js';
 import { KeyHistory } from './history.js';
 import { stateAfter } from './states.js';
-import { entryWith, exists, isSameValue, MISSING, StoredKey } from './store.js';
+import { afterRetry, entryWith, exists, isSameValue, MISSING, StoredKey } from './store.js';
 
 /** Return the line ending of a text, or null if it has several kinds: a text field has only one. */
 function lineEnding(text) {
@@ -28,9 +28,13 @@ export class Edit {
   value = '';
   /** Of the last write: `{ outcome, detail, wanted, replaced }`, also with the outcome pending. */
   result = null;
+  /** The earlier value that the user has tapped last. */
+  chosen = null;
   #lineEnding = '\n';
   /** The value whose spaces and line breaks at the ends need no question. */
   #model = '';
+  /** The earlier value that was put into the field last. */
+  #earlier = null;
   #onChange;
 
   /**
@@ -46,6 +50,11 @@ export class Edit {
     if (key) this.#follow(key);
   }
 
+  /** The key, as in a URL. */
+  get key() {
+    return this.stored?.key ?? encodeKey(this.name);
+  }
+
   /** The newest known entry of the key. */
   get present() {
     return this.stored?.entry ?? this.original;
@@ -58,6 +67,10 @@ export class Edit {
 
   get hasTyped() {
     return this.original !== null && !this.whyReadOnly && this.value !== this.original.value;
+  }
+
+  get holdsEarlierValue() {
+    return this.value === this.#earlier;
   }
 
   get mayDelete() {
@@ -107,6 +120,21 @@ export class Edit {
     this.send('type');
   }
 
+  /** Take an earlier value, unless it would replace typed text, which needs a question. */
+  chooseEarlier(value) {
+    if (!this.allows('askToReplace')) return;
+    const hasOwnText = this.hasTyped && ![this.#earlier, value, ''].includes(this.value);
+    this.chosen = value;
+    if (hasOwnText) this.send('askToReplace');
+    else this.takeChosen();
+  }
+
+  /** Answer the question whether to replace the typed text. */
+  takeChosen() {
+    this.#earlier = this.chosen;
+    this.replaceValue(this.chosen);
+  }
+
   /** Take the name of a new key. */
   rename(text) {
     if (!this.allows('type')) return;
@@ -122,7 +150,15 @@ export class Edit {
   /** Save the typed value, unless that needs a question. */
   save() {
     if (!this.allows('save') || this.whyReadOnly) return;
-    if (this.value !== this.withoutNewEnds) this.send('askAboutEnds');
+    const detail = this.isNew && whyNotWritable(this.key);
+    if (detail) {
+      this.result = afterRetry(this.result, {
+        outcome: 'failed',
+        detail,
+        wanted: entryWith(this.value),
+      });
+      this.send('fail');
+    } else if (this.value !== this.withoutNewEnds) this.send('askAboutEnds');
     else this.#write('save', this.original, entryWith(this.value));
   }
 
@@ -159,7 +195,7 @@ export class Edit {
   #follow(key) {
     this.stored = new StoredKey(key, () => {
       const { entry } = this.stored ?? {};
-      if (this.state !== 'closed') this.history?.update();
+      this.history?.update();
       if (!this.allows('load') || !entry || !exists(entry)) return this.#onChange();
       this.name = nameOf(entry);
       this.#begin(entry);
@@ -171,14 +207,12 @@ export class Edit {
 
   async #write(event, shown, wanted, ttlS) {
     if (!this.allows(event)) return;
-    if (!this.stored) this.#follow(encodeKey(this.name));
+    if (!this.stored) this.#follow(this.key);
     const earlier = this.result;
     this.result = { outcome: 'pending', wanted };
     this.send(event);
     const result = { ...(await this.stored.write(shown, wanted, ttlS)), wanted };
-    // A failure does not tell what has become of an earlier write without an answer.
-    const isStillUnknown = result.outcome === 'failed' && earlier?.outcome === 'unknown';
-    this.result = isStillUnknown ? { ...earlier, detail: result.detail } : result;
+    this.result = afterRetry(earlier, result);
     const conflict = exists(wanted) ? 'saveConflict' : 'deleteConflict';
     if (this.state === 'closed') this.#onChange('lateResult');
     else this.send({ committed: 'succeed', conflict }[result.outcome] ?? 'fail');

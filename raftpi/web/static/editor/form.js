@@ -1,7 +1,7 @@
 // What the editor's dialog shows in each state of an `Edit`.
 import { html } from '../gateway.js';
 import { describeValue, endsOf, nameView, valueView } from '../values.js';
-import { answerButton } from './answers.js';
+import { answerButton, areAnswersDelayed, delayAnswers, isClickEarly } from './answers.js';
 import { whyNoText } from './edit.js';
 import { describeResult } from './messages.js';
 import { isQuestion } from './states.js';
@@ -75,6 +75,14 @@ function waysToCreate(edit) {
   return [[label, () => edit.overwrite(expiry.ttlS)], without];
 }
 
+/** Return a click handler that runs `action`, and then moves the focus to "Save" if that is shown. */
+const focusingSave = (edit, action) => (event) => {
+  const form = event.target.closest('form');
+  delayAnswers();
+  action();
+  if (edit.allows('save')) form.querySelector('.primary').focus();
+};
+
 /** For each question its text, and its answers as `[label, action]`. */
 const QUESTIONS = {
   confirmingEnds: (edit) => ({
@@ -109,6 +117,13 @@ const QUESTIONS = {
       ['Discard mine', () => edit.send('close')],
     ],
   }),
+  confirmingReplace: (edit) => ({
+    text: 'Your value is not saved. Replace it with the earlier value?',
+    answers: [
+      ['Keep editing', () => edit.send('back')],
+      ['Use the earlier value', focusingSave(edit, () => edit.takeChosen())],
+    ],
+  }),
 };
 
 // The question takes the place of the buttons, so no answer is where the user has just tapped.
@@ -128,7 +143,13 @@ function resultView(result) {
 function buttonsView(edit) {
   const maySave = edit.original && !edit.whyReadOnly;
   const isCancelled = maySave && !['pending', 'unknown'].includes(edit.result?.outcome);
-  const saveButton = html`<button class="primary" aria-disabled=${!edit.allows('save')}>Save</button>`;
+  // An earlier value moves the focus to "Save", and a long one moves that button under the finger.
+  const isDelayed = edit.holdsEarlierValue && areAnswersDelayed();
+  const dropEarlyClick = (event) => {
+    if (edit.holdsEarlierValue && isClickEarly()) event.preventDefault();
+  };
+  const saveButton = html`<button class="primary" aria-disabled=${isDelayed || !edit.allows('save')}
+    @click=${dropEarlyClick}>Save</button>`;
   const deleteButton = html`<button type="button" aria-disabled=${!edit.allows('askToDelete')}
     @click=${() => edit.send('askToDelete')}>Delete</button>`;
   return html`<p class="buttons">${maySave ? saveButton : ''}
@@ -166,10 +187,7 @@ function valueField(edit) {
 
 /** The earlier values. A tap puts one into the field, if the field can hold it. */
 function historyView(edit) {
-  const take = (value) => (event) => {
-    edit.replaceValue(value);
-    event.target.closest('form').querySelector('.primary').focus();
-  };
+  const take = (value) => focusingSave(edit, () => edit.chooseEarlier(value));
   const mayTake = edit.original && !edit.whyReadOnly;
   return edit.history?.listView((entry) => mayTake && !whyNoText(entry) && take(entry.value));
 }

@@ -2,12 +2,13 @@
 import { html, request, state } from '../gateway.js';
 import { describeValue, encodeKey, mayWrite, valueView } from '../values.js';
 import { showMessage } from './messages.js';
-import { exists, isSameValue, MISSING, StoredKey } from './store.js';
+import { afterRetry, exists, isSameValue, MISSING, StoredKey } from './store.js';
 
 const HISTORY_LEVEL = 3;
 // An earlier value of these keys would end a stop, or run a job again.
 const SERVICES_PREFIX = encodeKey('one-board/');
 const SHOWN_LENGTH = 100;
+const RETRY_MS = 2000;
 const VERBS = {
   created: 'Created',
   changed: 'Changed',
@@ -49,13 +50,18 @@ export function shortValueView(entry) {
   return valueView(text.length > SHOWN_LENGTH ? `${text.slice(0, SHOWN_LENGTH)}…` : text);
 }
 
-/** Write `entry` if the key is still absent, and show the result as the message of `source`. */
-export async function putBack(source, { key, name, entry }) {
+/**
+ * Write `entry` if the key is still absent, and show the result as the message of `source`.
+ * `earlier` is the result of the last try, if any.
+ */
+export async function putBack(source, { key, name, entry }, earlier) {
   showMessage(source, { key, name, result: { outcome: 'pending', wanted: entry } });
   let result = await new StoredKey(key).write(MISSING, entry);
-  if (result.outcome === 'conflict')
-    result = { outcome: 'failed', detail: 'this key exists again.' };
-  const again = { label: 'Try again', run: () => putBack(source, { key, name, entry }) };
+  result =
+    result.outcome === 'conflict'
+      ? { outcome: 'failed', detail: 'this key exists again.' }
+      : afterRetry(earlier, result);
+  const again = { label: 'Try again', run: () => putBack(source, { key, name, entry }, result) };
   const action = result.outcome === 'committed' ? undefined : again;
   showMessage(source, { key, name, result: { ...result, wanted: entry }, action });
 }
@@ -64,7 +70,8 @@ export async function putBack(source, { key, name, entry }) {
 export class KeyHistory {
   #stored;
   #onChange;
-  #askedFor = null; // an entry
+  #answeredFor = null; // an entry
+  #isReading = false;
   #answer = null;
   #problem = '';
 
@@ -78,16 +85,19 @@ export class KeyHistory {
     return hasHistory() && mayWrite(key) && entry !== null && !lastExisting?.expiry;
   }
 
-  /** Call it after each read of the key. */
+  /** Call it after each read of the key. One request at a time leaves connections for a write. */
   async update() {
-    const { key, entry } = this.#stored;
-    if (!this.#isShown || entry === this.#askedFor) return;
-    this.#askedFor = entry;
+    const { key, entry, isFollowing } = this.#stored;
+    if (!isFollowing || !this.#isShown || this.#isReading || entry === this.#answeredFor) return;
+    this.#isReading = true;
     const answer = await request('GET', `/v1/history/${key}`).catch((error) => ({ error }));
-    if (entry !== this.#askedFor) return;
     this.#answer = answer.error ? null : answer;
+    this.#answeredFor = answer.error ? null : entry;
     this.#problem = answer.error ? `The history cannot be read: ${answer.error.detail}` : '';
     this.#onChange();
+    if (answer.error) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    this.#isReading = false;
+    await this.update();
   }
 
   /** Say who has given the key its present value, if the history is sure of that. */
@@ -95,6 +105,8 @@ export class KeyHistory {
     const { entry } = this.#stored;
     const last = this.#isShown && this.#answer?.changes.at(-1);
     if (!last || !isSameValue(entryAfter(last), entry)) return '';
+    // Since this answer, the key may have had another value, and then the same value again.
+    if (this.#answer.revision < entry.revision) return '';
     const isLast = last.revision === entry.revision || last.revision > this.#answer.complete_after;
     return isLast ? html`<p class="author">${describeChange(last)}</p>` : '';
   }
@@ -112,10 +124,14 @@ export class KeyHistory {
         <small>${describeChange(change, change.kind === 'changed' ? 'Replaced' : undefined)}</small></li>`;
     };
     const items = changes.filter((change) => exists(entryBefore(change))).toReversed();
-    let gap = completeAfter && changes[0]?.kind !== 'created' ? 'Older changes are not known.' : '';
-    if (forgotten.length) gap = describeChange(forgotten.at(-1), 'Older values were erased');
+    // The forget of a prefix also comes with keys that were created later.
+    const mayLackChanges = completeAfter && changes[0]?.kind !== 'created';
+    const forget = forgotten.findLast(({ revision }) => revision >= completeAfter);
+    const gap = forget
+      ? describeChange(forget, 'Older values were erased')
+      : 'Older changes are not known.';
     return html`<div class="history">
       ${items.length ? html`<h3 id="earlier">Earlier values</h3><ol aria-labelledby="earlier">${items.map(itemView)}</ol>` : ''}
-      <small>${gap}</small></div>`;
+      <small>${mayLackChanges ? gap : ''}</small></div>`;
   }
 }

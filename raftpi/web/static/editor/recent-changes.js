@@ -11,7 +11,7 @@ import {
   putBack,
   shortValueView,
 } from './history.js';
-import { exists } from './store.js';
+import { exists, writeCount } from './store.js';
 
 const SHOWN_COUNT = 50;
 
@@ -29,8 +29,13 @@ async function readLastChanges(filter) {
   const read = (prefix) => request('GET', `/v1/history?prefix=${prefix}`);
   const answers = await Promise.all(wantedPrefixes(filter).map(read));
   const changes = answers.flatMap((answer) => answer.changes);
+  // The history does not record that a deleted key was created again with a TTL.
+  const revisions = new Map(
+    [...(state.keys?.rows.values() ?? [])].map((row) => [row.key, row.revision]),
+  );
+  const isBack = (change) => isDeletion(change) && revisions.get(keyOf(change)) > change.revision;
   return [...new Map(changes.map((change) => [keyOf(change), change])).values()]
-    .filter(({ kind }) => kind !== 'got_ttl')
+    .filter((change) => change.kind !== 'got_ttl' && !isBack(change))
     .sort((a, b) => isDeletion(b) - isDeletion(a) || b.revision - a.revision);
 }
 
@@ -38,10 +43,12 @@ class RecentChanges extends PageElement {
   /** The last answer: `{ filter, changes, time }`, or `{ filter, problem }`. */
   #shown = null;
   #isLoading = false;
+  #knownWriteCount = 0;
 
   async #load() {
     if (this.#isLoading) return;
     this.#isLoading = true;
+    this.#knownWriteCount = writeCount;
     const filter = state.keyPrefix;
     this.#shown = await readLastChanges(filter).then(
       (changes) => ({ filter, changes, time: new Date().toLocaleTimeString('en-GB') }),
@@ -52,11 +59,10 @@ class RecentChanges extends PageElement {
     this.draw();
   }
 
-  async #putBack(change) {
+  #putBack(change) {
     const key = keyOf(change);
     this.querySelector('.refresh').focus({ preventScroll: true });
-    await putBack(key, { key, name: nameOf(change), entry: entryBefore(change) });
-    await this.#load();
+    putBack(key, { key, name: nameOf(change), entry: entryBefore(change) });
   }
 
   #changeView(change) {
@@ -69,7 +75,8 @@ class RecentChanges extends PageElement {
   }
 
   view() {
-    if (this.#shown?.filter !== state.keyPrefix) this.#load();
+    if (this.#shown?.filter !== state.keyPrefix || this.#knownWriteCount !== writeCount)
+      this.#load();
     if (!this.#shown) return html`<p>Loading…</p>`;
     const { changes = [], time, problem } = this.#shown;
     const summary = `${changes.length ? 'The last change of each key' : 'No changes are known'}, as of ${time}.`;

@@ -10,9 +10,11 @@ const TRANSITIONS = {
   editing: {
     type: 'editing',
     save: 'writing',
+    fail: 'editing',
     askAboutEnds: 'confirmingEnds',
     askToDelete: 'confirmingDelete',
     askToDiscard: 'confirmingDiscard',
+    askToReplace: 'confirmingReplace',
     close: 'closed',
   },
   writing: {
@@ -30,6 +32,8 @@ const TRANSITIONS = {
   confirmingDelete: { answer: 'writing', back: 'editing', type: 'editing', close: 'closed' },
   // Escape was pressed, and the typed value is not saved.
   confirmingDiscard: { back: 'editing', type: 'editing', close: 'closed' },
+  // An earlier value was tapped, and the typed value is not saved.
+  confirmingReplace: { back: 'editing', type: 'editing', close: 'closed' },
   closed: {},
 };
 

@@ -4,7 +4,6 @@ import { send } from '../connection.js';
 import { request, state, whyNotCurrent } from '../gateway.js';
 import { fromBase64 } from '../values.js';
 
-const TTL_LEVEL = 2; // the feature level from which keys can expire
 const ATTEMPT_COUNT = 10; // of a write, while a program writes the same value again and again
 const WAIT_S = 10;
 const WAIT_TIMEOUT_MS = 15_000;
@@ -21,10 +20,19 @@ export const isSameValue = (a, b) =>
 /** Return an entry with this text, for `write`. */
 export const entryWith = (value) => ({ value, revision: Infinity });
 
+/** Return what is known after two tries. A failure does not tell what has become of the first. */
+export const afterRetry = (earlier, result) =>
+  result.outcome === 'failed' && earlier?.outcome === 'unknown'
+    ? { ...earlier, detail: result.detail }
+    : result;
+
+/** How many writes of this page have ended, with any outcome. */
+export let writeCount = 0;
+
 async function read(key) {
   try {
     const entry = await request('GET', `/client/read/${key}`);
-    const ttl = state.cluster.level < TTL_LEVEL ? {} : await request('GET', `/v1/ttl/${key}`);
+    const ttl = await request('GET', `/v1/ttl/${key}`);
     const endsAt = Date.now() + 1000 * ttl.left_s;
     return { ...entry, expiry: ttl.ttl_s ? { ttlS: ttl.ttl_s, lease: ttl.lease, endsAt } : null };
   } catch (error) {
@@ -56,6 +64,10 @@ export class StoredKey {
   /** Why `entry` may be out of date, or ''. */
   get whyOld() {
     return whyNotCurrent() || this.#problem;
+  }
+
+  get isFollowing() {
+    return this.#isFollowing;
   }
 
   /** Keep `entry` current until `stop`. */
@@ -91,6 +103,12 @@ export class StoredKey {
    * call has made the change, `replaced` is the entry before it. Never throws.
    */
   async write(shown, wanted, ttlS) {
+    const result = await this.#write(shown, wanted, ttlS);
+    writeCount++;
+    return result;
+  }
+
+  async #write(shown, wanted, ttlS) {
     const failure = (detail) => ({ outcome: 'failed', detail });
     if (state.isDisconnected) return failure('there is no connection to the gateway.');
     if (/^\.\.?$/.test(this.key)) {
@@ -112,7 +130,13 @@ export class StoredKey {
         else await request('DELETE', path);
         return { outcome: 'committed', replaced: found };
       } catch ({ status, outcome, detail }) {
-        if (status !== 412) return { outcome, detail };
+        if (status === 412) continue;
+        // A key that is gone cannot be deleted once more to find out what has happened.
+        const now =
+          outcome === 'unknown' && !exists(wanted) && (await this.#read().catch(() => null));
+        return now && !exists(now)
+          ? { outcome: 'committed', replaced: found }
+          : { outcome, detail };
       }
     }
     return failure('a program writes this key all the time.');
