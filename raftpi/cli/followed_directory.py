@@ -33,6 +33,18 @@ if TYPE_CHECKING:
 RELOAD_WITH_LOCK = '/bin/sh -c "$1" sh "$2" </dev/null; exit $?'
 
 
+def _give_permissions(path: Path, permissions: Permissions) -> None:
+    """Give a new directory its permissions, or remove it again. Raises OSError."""
+    if os.geteuid():  # only root can give a directory to another user
+        permissions = permissions._replace(uid=os.geteuid())
+    try:
+        with closing(Tree(os.open(path, DIRECTORY_FLAGS))) as made:
+            set_permissions(made.descriptor, permissions)
+    except OSError:
+        path.rmdir()  # the next attempt would take it as it is
+        raise
+
+
 def _open_store(path: Path, permissions: Permissions | None = None) -> DirectoryStore:
     """Open the directory. If it is missing, create it with these permissions, or the usual ones.
 
@@ -41,8 +53,7 @@ def _open_store(path: Path, permissions: Permissions | None = None) -> Directory
     if not path.exists() and os.access(path.parent, os.W_OK):
         path.mkdir(0o777 if permissions is None else 0o700)
         if permissions is not None:
-            with closing(Tree(os.open(path, DIRECTORY_FLAGS))) as made:
-                set_permissions(made.descriptor, permissions)
+            _give_permissions(path, permissions)
         sync_directory(path.parent)
     if not path.is_dir() or not os.access(path, os.W_OK):
         raise UsageError(f"--file: {path} is no directory, or you may not write there")

@@ -81,7 +81,7 @@ def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str |
     try:
         target.client.revert(prefix, to=revision - 1, prefix=True, dry_run=True)
     except RaftpiError as error:  # the import is done, and must not seem to have failed
-        print_note(f"the import is done, but `revert` cannot undo it now: {error}")
+        print_note(f"the import is done, but cannot be undone now. `revert` would say: {error}")
         return None
     arguments = target.arguments
     options = ["--prefix", "--to", str(revision - 1)]

@@ -8,10 +8,11 @@ import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from raftpi.cli import followed_plan, followed_tree
+from raftpi.cli import followed_directory, followed_plan, followed_tree
 from raftpi.cli.followed_directory import FollowedDirectory
 from raftpi.cli.followed_file import FollowedFile
 from raftpi.cli.followed_loop import TRY_LIMIT_COUNT, Options
@@ -159,6 +160,20 @@ def test_a_private_directory_that_was_deleted_comes_back_private(site):
     shutil.rmtree(site.path)
     site.follow({"a": b"1"})
     assert (site.files(), mode(site.path)) == ({"a": b"1"}, 0o750)
+
+
+def test_a_deleted_directory_does_not_stay_with_wrong_permissions(site, monkeypatch):
+    site.follow({"a": b"1"})
+    site.path.chmod(0o750)
+    site.follow({"a": b"2"})
+    shutil.rmtree(site.path)
+    with monkeypatch.context() as patch:
+        patch.setattr(followed_directory, "set_permissions", Mock(side_effect=PermissionError))
+        site.write({"a": b"3"})
+        assert site.turn() != ""
+    assert not site.path.exists()
+    site.follow({"a": b"4"})
+    assert (site.files(), mode(site.path)) == ({"a": b"4"}, 0o750)
 
 
 def test_what_the_reload_does_to_a_file_causes_no_further_reload(site):
