@@ -288,14 +288,17 @@ class KeptHistory:
     def _shorten_fastest(self, revision: int) -> None:
         """Let the keys that add most bytes for each revision keep only their last change.
 
-        A large key loses that change too, before slower keys lose anything.
+        A large key loses that change too if its old value was short-lived, which means that it has
+        lasted less than the median age of the chains.
         """
-        rates, large_bytes = [], self.limits.chains_bytes // LARGE_DIVISOR
+        rates, ages, large_bytes = [], [], self.limits.chains_bytes // LARGE_DIVISOR
         for key, chain in self.chains.items():
             if len(chain) > FIRST_RECORD + 1 or chain[SIZE_BYTES] > large_bytes:
                 age = revision - revision_of(chain[FIRST_RECORD]) + 1
                 rates.append(((chain[SIZE_BYTES] << 64) // age, key))
+                ages.append(age)
         self.cost += len(rates) // 2
+        ages.sort()
         for _, key in sorted(rates, reverse=True):
             if self._chains_bytes <= self.limits.kept_chains_bytes:
                 return
@@ -305,7 +308,9 @@ class KeptHistory:
                 self._chains_bytes += chain[SIZE_BYTES] - before[SIZE_BYTES]
             is_large = self.chains[key][SIZE_BYTES] > large_bytes
             if is_large and self._chains_bytes > self.limits.kept_chains_bytes:
-                self._add_gap(key, self._drop_chains([key]))
+                last = unpack_record(before[-1])
+                if last.revision - last.old_revision < ages[len(ages) // 2]:
+                    self._add_gap(key, self._drop_chains([key]))
 
     def _drop(self, keys: Sequence[bytes]) -> int:
         """Drop these keys. Return the last revision that is lost, or 0."""

@@ -243,6 +243,16 @@ def test_a_large_key_that_changes_often_shortens_no_set_point():
     assert {len(log.values(key)) for key in keys} == {10}
 
 
+@pytest.mark.parametrize("write_count", range(12_000, 20_000, 2000))
+def test_busy_sensors_leave_the_undo_of_a_large_key_that_changes_rarely(write_count):
+    log = Log()
+    log.run(Put("site/floorplan", bytes(300_000)))
+    for number in range(write_count):
+        log.run(Put(f"sensors/{number % 1500}", str(number)))
+    log.run(Put("site/floorplan", "oops"))
+    assert log.values(b"site/floorplan")[-1] == (bytes(300_000), b"oops")
+
+
 def test_a_large_value_keeps_its_last_change():
     log = Log()
     log.run(Put("heating", "20"))
