@@ -161,6 +161,7 @@ def time_calls(directory: Path, client: Client, size: str) -> None:
             (partial(client.forget, "wifi"), "forget wifi", "POST /v1/forget/wifi"),
         ):
             calls = (python, partial(command, words), partial(over_http, *request.split()))
+            gateway.close()  # it would time out meanwhile, and opens again by itself
             cells = " | ".join(f"{median_ms(call):.1f}" for call in calls)
             print(f"| `{words}` | {size} | {cells} |", flush=True)
 

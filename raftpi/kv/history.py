@@ -181,9 +181,9 @@ class KeptHistory:
                 self.created[key] = record
                 self._created_bytes += len(key) + CREATED_MEMORY_BYTES
                 return
-        elif not _is_lasting(before):
+        elif before[-ENTRY_TAIL_BYTES] != UINT64:  # `_is_lasting`, without the call
             record = pack_head(revision, LOST_TTL) + attribution
-        elif len(before) - ENTRY_TAIL_BYTES == len(value) and before.startswith(value):
+        elif before.startswith(value) and len(before) - ENTRY_TAIL_BYTES == len(value):
             return
         else:
             record = pack_head(revision, CHANGED) + attribution + before
@@ -291,25 +291,28 @@ class KeptHistory:
         A large key loses that change too if its old value was short-lived, which means that it has
         lasted less than the median age of the chains.
         """
-        rates, ages, large_bytes = [], [], self.limits.chains_bytes // LARGE_DIVISOR
-        for key, chain in self.chains.items():
-            if len(chain) > FIRST_RECORD + 1 or chain[SIZE_BYTES] > large_bytes:
-                age = revision - revision_of(chain[FIRST_RECORD]) + 1
-                rates.append(((chain[SIZE_BYTES] << 64) // age, key))
-                ages.append(age)
-        self.cost += len(rates) // 2
-        ages.sort()
+        chains, kept_bytes = self.chains, self.limits.kept_chains_bytes
+        large_bytes = self.limits.chains_bytes // LARGE_DIVISOR
+        ages = {
+            key: revision + 1 - (chain[DROPPED] or revision_of(chain[FIRST_RECORD]))
+            for key, chain in chains.items()
+            if len(chain) > FIRST_RECORD + 1 or chain[SIZE_BYTES] > large_bytes
+        }
+        self.cost += len(ages) // 2
+        # The quotient of two integers is the same on every machine.
+        rates = [(chains[key][SIZE_BYTES] / age, key) for key, age in ages.items()]
         for _, key in sorted(rates, reverse=True):
-            if self._chains_bytes <= self.limits.kept_chains_bytes:
+            if self._chains_bytes <= kept_bytes:
                 return
-            before = self.chains[key]
+            before = chains[key]
+            last = before[-1]
+            size_bytes = len(key) + CHAIN_MEMORY_BYTES + len(last) + RECORD_MEMORY_BYTES
             if len(before) > FIRST_RECORD + 1:
-                chain = self.chains[key] = _chain(key, revision_of(before[-2]), before[-1:])
-                self._chains_bytes += chain[SIZE_BYTES] - before[SIZE_BYTES]
-            is_large = self.chains[key][SIZE_BYTES] > large_bytes
-            if is_large and self._chains_bytes > self.limits.kept_chains_bytes:
-                last = unpack_record(before[-1])
-                if last.revision - last.old_revision < ages[len(ages) // 2]:
+                chains[key] = (size_bytes, revision_of(before[-2]), last)
+                self._chains_bytes += size_bytes - before[SIZE_BYTES]
+            if size_bytes > large_bytes and self._chains_bytes > kept_bytes:
+                change = unpack_record(last)
+                if change.revision - change.old_revision < sorted(ages.values())[len(ages) // 2]:
                     self._add_gap(key, self._drop_chains([key]))
 
     def _drop(self, keys: Sequence[bytes]) -> int:
