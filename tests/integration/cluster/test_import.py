@@ -210,7 +210,7 @@ def test_no_command_is_printed_that_would_refuse(run, client, monkeypatch, prefi
     client.put(f"{prefix}a", "old", ttl_s=ttl_s)
     write({"a": b"new"})
     code, out, err = run(f"import site --prefix {prefix}")
-    assert (code, out, "but cannot be undone now" in err) == (0, "1 key written\n", True)
+    assert (code, out, "the import is done, but" in err) == (0, "1 key written\n", True)
 
 
 @pytest.mark.parametrize("prefix", ["./site/", "../site/", "site//"])

@@ -55,4 +55,5 @@ def test_a_shorter_time_to_live_is_raised():
         machine.configure(b"", timing.election_max_us)
         result = machine.apply_extended(index, 1, packed(Transaction(ttl_ms=1), index))
         ttl_ms = SHORTEST_S[name] * 1000
-        assert unpack_extended_result(result) == Changed(revision=index, ttl_ms=ttl_ms)
+        granted = Changed(revision=machine.lease_id(index), ttl_ms=ttl_ms)
+        assert unpack_extended_result(result) == granted

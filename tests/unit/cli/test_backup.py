@@ -516,7 +516,7 @@ def test_a_backup_without_keys_keeps_the_one_with_keys(client, run, tmp_path):
     ("is_synchronised", "ttls_ms", "note"),
     [
         (True, {b"room/2": 40_000}, "keys that have expired since the backup are left out: 1"),
-        (False, {b"room/1": 50_000, b"room/2": 100_000}, "that was left at the backup: 2"),
+        (False, {b"room/1": 50_000, b"room/2": 100_000}, "the whole time that was left then"),
     ],
 )
 def test_keys_are_written_back_with_the_time_that_is_left(
