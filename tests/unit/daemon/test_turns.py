@@ -35,7 +35,8 @@ KINDS = [
     (Work.transactions, 5, None),
     (Work.transactions_with_rights, 5, None),
     (Work.refused_transactions, 5, None),
-    (Work.prefix_deletions, 32, Work.transactions),
+    # So many that the history must evict, which takes a fixed time.
+    (Work.prefix_deletions, 64, Work.transactions),
     (Work.lists, 70, one_transaction),
     (Work.backup_pages, 70, one_transaction),
     (Work.changing_transactions, 5, Work.transactions),
