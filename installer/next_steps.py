@@ -6,9 +6,10 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from installer import access, credentials, role
+from installer import access, credentials
 from installer.board import Board
 from installer.members import current
+from installer.rules.health import unfinished_upgrade
 from installer.state import State
 
 COMMAND = Path(sys.executable).with_name("raftpi")
@@ -76,7 +77,7 @@ def report(
     parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
     failing = [one for one in current(states) if one.lacks_dashboard]
     left = [*left, *(NO_DASHBOARD.format(one.wanted.name) for one in failing)]
-    left += role.unfinished_upgrade(source.text("status"))
+    left += unfinished_upgrade(source.text("status"))
     working = [one for one in source.members if one["id"] not in {state.id for state in failing}]
     if dashboards := [member["web"] for member in working if "web" in member]:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")

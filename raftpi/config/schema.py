@@ -8,7 +8,7 @@ Three modules read a few settings without this table, and must follow a change o
 - client/find_cluster.py: `[[member]]`, `id` and `runtime` of `[node]`, `keys` of `[security]`
 - led/kernel_gpio.py: the pins and the kind of LED in `[lamp]`
 - local_cluster/files.py: `[chaos]`
-The Ansible role reads the file too, in its files/ and filter_plugins/.
+The Ansible role reads the file too, in its files/ and in installer/rules/.
 """
 
 import ipaddress

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from raftpi.status import NodeStatus
 
 HEAD = ("NODE", "VERSION", "KNOWS LEVEL")
-# What each feature level brings. The role's raftpi_health.py has the same texts.
+# What each feature level brings. installer/rules/health.py has the same texts.
 LEVEL_FEATURES = {
     2: "locks, leases and transactions",
     3: "the history of keys (`raftpi history`, `revert` and `forget`)",
