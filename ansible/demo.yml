@@ -16,4 +16,4 @@
     - name: Run the failover demo
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: demo
+        tasks_from: report/demo

@@ -9,7 +9,7 @@
     - name: Read who has access
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: describe_access
+        tasks_from: survey/describe_access
 
 - name: Write the report
   ansible.builtin.import_playbook: ../installer/report.yml

@@ -10,7 +10,7 @@
     - name: Describe the board
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: describe
+        tasks_from: survey/describe
 
 - name: Write the report
   ansible.builtin.import_playbook: ../installer/report.yml

@@ -11,4 +11,4 @@
     - name: Apply the settings for messages and access
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: partial
+        tasks_from: access/partial

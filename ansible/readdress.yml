@@ -11,7 +11,7 @@
     - name: Find boards at their old addresses
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: find_old_addresses
+        tasks_from: survey/find_old_addresses
 
 - name: Change the addresses
   ansible.builtin.import_playbook: site.yml

@@ -11,12 +11,12 @@
     - name: Make a new cluster from the best data
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: recover
+        tasks_from: recover/recover
 
     - name: Let the other boards join it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: add_voters
+        tasks_from: members/add_voters
       vars:
         raftpi_verb: add
         raftpi_only_board: ""
@@ -24,4 +24,4 @@
     - name: Print what is left to do
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: recover_summary
+        tasks_from: recover/recover_summary

@@ -11,9 +11,9 @@
     - name: Take the vote of the board away and stop it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: remove_member
+        tasks_from: members/remove_member
 
     - name: Let the others forget its key and address
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: forget_member
+        tasks_from: members/forget_member

@@ -11,12 +11,12 @@
     - name: Make a new cluster from the backup
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: restore
+        tasks_from: recover/restore
 
     - name: Let the other boards join it
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: add_voters
+        tasks_from: members/add_voters
       vars:
         raftpi_verb: add
         raftpi_only_board: ""
@@ -24,4 +24,4 @@
     - name: Delete the copy of the backup, and print the result
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: restore_clean_up
+        tasks_from: recover/restore_clean_up

@@ -25,7 +25,7 @@
     - name: Give boards their vote
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: add_voters
+        tasks_from: members/add_voters
       when: raftpi_verb | default("") != ""
 
 - name: Change one board at a time, the leader last
@@ -38,7 +38,7 @@
     - name: Change the board if it differs from the inventory
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: rolling_update
+        tasks_from: restart/rolling_update
       when: raftpi_changes | default([]) != []
 
 - name: Finish, and print the result
@@ -47,7 +47,7 @@
   environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" }
   become: true
   tasks:
-    # The same task in survey.yml has ended only the first play.
+    # The same task in survey/survey.yml has ended only the first play.
     - name: End the check of a board without raftpi
       ansible.builtin.meta: end_host
       when: ansible_check_mode and not raftpi_survey.is_installed
@@ -55,23 +55,23 @@
     - name: Drop old keys and releases
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: clean_up
+        tasks_from: install/clean_up
 
     - name: Set up your own services
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: own_services
+        tasks_from: services/own_services
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
     - name: Write all changes to the SD card
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: sync
+        tasks_from: install/sync
 
     - name: Print the result
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: summary
+        tasks_from: report/summary
 
     - name: Print which boards are done, if not all are
       ansible.builtin.debug:
@@ -82,5 +82,5 @@
     - name: Print the health of the cluster
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: verdict
+        tasks_from: report/verdict
       tags: raftpi_verdict

@@ -11,17 +11,17 @@
     - name: Choose the boards
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: choose_boards
+        tasks_from: survey/choose_boards
 
     - name: Start raftpi
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: start
+        tasks_from: restart/start
 
     - name: Print the result
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: summary
+        tasks_from: report/summary
       vars:
         raftpi_named_host: "{{ (raftpi_members | raftpi_find_board(raftpi_board)).host | default('') }}"
         raftpi_shown_members: "{{ raftpi_members | selectattr('host', 'in', [raftpi_named_host] if raftpi_named_host else ansible_play_hosts_all) }}"

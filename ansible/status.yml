@@ -12,4 +12,4 @@
     - name: Show the cluster
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: status
+        tasks_from: report/status

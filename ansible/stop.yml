@@ -11,9 +11,9 @@
     - name: Choose the boards
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: choose_boards
+        tasks_from: survey/choose_boards
 
     - name: Stop raftpi
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: stop
+        tasks_from: restart/stop

@@ -11,4 +11,4 @@
     - name: Uninstall raftpi
       ansible.builtin.include_role:
         name: raftpi
-        tasks_from: uninstall
+        tasks_from: uninstall/uninstall

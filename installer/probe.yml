@@ -12,7 +12,7 @@
           | default(inventory_hostname) | split('/') | first }}
 
     - name: Find an address at which this computer reaches the board
-      ansible.builtin.import_tasks: ../ansible/roles/raftpi/tasks/find_usable_address.yml
+      ansible.builtin.import_tasks: ../ansible/roles/raftpi/tasks/survey/find_usable_address.yml
 
     - name: Collect facts
       ansible.builtin.raw: >-

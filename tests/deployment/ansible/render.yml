@@ -9,7 +9,7 @@
     - name: Check the inventory
       ansible.builtin.include_role:
         name: "{{ role_directory }}"
-        tasks_from: check_inventory
+        tasks_from: check/inventory
         public: true
 
     - name: Set public keys as if the boards had reported them

@@ -61,7 +61,7 @@ def test_a_dead_or_unsigned_source_only_withholds_its_own_packages(
         f'Dir "{root}"; Dir::State::status "{status}"; APT::Sandbox::User "root";\n'
         f'DPkg::Options {{ "--root={root}"; "--log={tmp_path}/dpkg.log"; }};\n'
     )
-    tasks = yaml.safe_load((ROLE / "tasks/install_release.yml").read_text())
+    tasks = yaml.safe_load((ROLE / "tasks/install/install_release.yml").read_text())
     tasks = tasks[: [one["name"] for one in tasks].index("Install missing packages") + 1]
     environment = {"APT_CONFIG": str(tmp_path / "apt.conf")}
     survey = {"missing_packages": [package]}
@@ -89,7 +89,7 @@ def test_no_file_of_the_owner_is_imported(ansible, tmp_path):
     """The local connection starts modules in the directory of the playbook."""
     for name in ("datetime", "json", "struct"):
         (tmp_path / f"{name}.py").write_text(f"raise SystemExit('my own {name}.py')")
-    read = yaml.safe_load((ROLE / "tasks/read_card.yml").read_text())
+    read = yaml.safe_load((ROLE / "tasks/survey/read_card.yml").read_text())
     (tmp_path / "files").symlink_to(ROLE / "files")
     show = {"debug": {"msg": "card with {{ (raftpi_card_run.stdout | from_json).keys() | list }}"}}
     assert "my own datetime.py" in play(ansible, tmp_path, read)[1]
@@ -103,7 +103,7 @@ def test_no_file_of_the_owner_is_imported(ansible, tmp_path):
 def test_only_the_tasks_of_the_owner_run_without_isolation(ansible, tmp_path):
     (tmp_path / "datetime.py").write_text("raise SystemExit('my own datetime.py')")
     (tmp_path / "own.yml").write_text("- debug: {var: ansible_facts.system}")
-    tasks = yaml.safe_load((ROLE / "tasks/own_services.yml").read_text())[0]["block"]
+    tasks = yaml.safe_load((ROLE / "tasks/services/own_services.yml").read_text())[0]["block"]
     own = [one for one in tasks if one["name"] == "Run your own tasks"]
     environment = yaml.safe_load((PLAYBOOKS / "site.yml").read_text())[0]["environment"]
     paths = dict.fromkeys(["raftpi_own_tasks", "raftpi_own_tasks_path"], "own.yml")
@@ -136,7 +136,7 @@ def test_the_admin_key_of_a_board_never_counts_as_removed(ansible, tmp_path):
         "removed": [],
     }
     (tmp_path / "filter_plugins").symlink_to(ROLE / "filter_plugins")
-    tasks = yaml.safe_load((ROLE / "tasks/save_inventory.yml").read_text())
+    tasks = yaml.safe_load((ROLE / "tasks/install/save_inventory.yml").read_text())
     show = {"debug": {"msg": "<{{ ([raftpi_record_part] | raftpi_record).removed | join }}>"}}
     code, printed = play(
         ansible,

@@ -86,6 +86,6 @@ def test_single_values_and_similar_names_are_understood(ansible: Run, tmp_path: 
 def test_people_without_an_account_are_reported(ansible, tmp_path, is_strict):
     given = {"raftpi_people": "root, no-such-user", "raftpi_strict": is_strict}
     given["raftpi_survey"] = {"people": []}
-    printed = run_tasks(ansible, tmp_path, "check_people", **given)
+    printed = run_tasks(ansible, tmp_path, "check/people", **given)
     assert "pi2 has no account for no-such-user." in printed
     assert ("msg: continues" not in printed) == is_strict

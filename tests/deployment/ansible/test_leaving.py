@@ -19,4 +19,4 @@ def test_a_board_that_has_left_needs_no_leader(ansible: Run, tmp_path: Path) -> 
         (tmp_path / host).write_text(json.dumps({"nodes": answers}), encoding="utf-8")
     command = f"cat {tmp_path}/{{{{ inventory_hostname }}}}"
     given = {"raftpi_status_command": command, "raftpi_board": "pi2", "raftpi_leaving_host": "pi2"}
-    assert "RETRYING: [pi2]" not in run_tasks(ansible, tmp_path, "find_members", **given)
+    assert "RETRYING: [pi2]" not in run_tasks(ansible, tmp_path, "members/find_members", **given)

@@ -18,7 +18,7 @@ UNREADABLE = {"rc": 12, "stdout": json.dumps({"directories": []})}
 
 
 def tasks_of(name):
-    tasks = yaml.safe_load((ROLE / "tasks" / name).read_text())
+    tasks = yaml.safe_load((ROLE / "tasks/recover" / name).read_text())
     return [inner for task in tasks for inner in task.get("block", [task])]
 
 
@@ -49,7 +49,9 @@ def with_data(name):
 def test_a_prepared_cluster_is_finished_only_without_other_data(
     ansible, tmp_path, second, finished
 ):
-    (task,) = [one for one in tasks_of("recover.yml") if "finish_new_cluster.yml" in one.values()]
+    (task,) = [
+        one for one in tasks_of("recover.yml") if "recover/finish_new_cluster.yml" in one.values()
+    ]
     probes = (UNREADABLE, second, {"unreachable": True})
     printed = messages(
         ansible,

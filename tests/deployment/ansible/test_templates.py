@@ -58,7 +58,7 @@ def test_every_board_of_the_example_has_a_valid_configuration(rendered: Path) ->
 
 
 def test_only_the_members_are_replaced_whatever_comment_follows(rendered: Path) -> None:
-    task = (ROLE / "tasks/publish_members.yml").read_text()
+    task = (ROLE / "tasks/access/publish_members.yml").read_text()
     found = re.search("regexp: '(.*)'", task)
     assert found is not None
     tables = (rendered / "pi4-members.toml").read_text()
@@ -144,7 +144,7 @@ def test_new_settings_are_written_only_when_a_release_that_knows_them_is_selecte
     ansible, tmp_path
 ):
     # The real tasks, without owner. A copy of the file is made where the link changes.
-    tasks = (ROLE / "tasks/switch_release.yml").read_text().split("\n\n")
+    tasks = (ROLE / "tasks/restart/switch_release.yml").read_text().split("\n\n")
     file = tmp_path / "{{ inventory_hostname }}"
     copy = f"- ansible.builtin.command: cp {file} {file}.before"
     tasks = [copy if "dest: /opt/raftpi/current" in task else task for task in tasks]

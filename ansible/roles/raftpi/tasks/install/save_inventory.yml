@@ -1,0 +1,44 @@
+---
+# This comes before keys and tokens are deleted, so that an interrupted run cannot forget them.
+# The settings include the destinations of notifications, which are secrets.
+- name: Read the copy of the inventory
+  ansible.builtin.slurp:
+    src: /etc/raftpi/inventory.json
+  register: raftpi_record_file
+  failed_when: false
+  no_log: true
+
+- name: Determine what this board adds to the copy
+  ansible.builtin.set_fact:
+    raftpi_record_part:
+      id: "{{ raftpi_own_member.id }}"
+      member_ids: "{{ raftpi_survey.settings.member | default([]) | map(attribute='id') }}"
+      old: "{{ raftpi_record_file.content | default('') | raftpi_read_record }}"
+      settings: "{{ raftpi_given_settings }}"
+      applies_only_messages: "{{ raftpi_applies_only_messages | default(false) }}"
+      had_access: >-
+        {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
+        + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
+      removed: "{{ raftpi_survey.removed }}"
+      # The board's own key may have been in raftpi_clients before the board became a member.
+      has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') | list + [raftpi_survey.client_key] }}"
+  no_log: true
+
+- name: Remove people, while the copy still lists them
+  ansible.builtin.import_tasks: access/remove_people.yml
+
+- name: Save a copy of the inventory
+  ansible.builtin.copy:
+    content: "{{ raftpi_new_record | to_nice_json(sort_keys=false) }}\n"
+    dest: /etc/raftpi/inventory.json
+    owner: root
+    group: root
+    mode: "0600"
+  diff: false
+  when: raftpi_new_record | to_json != raftpi_record_part.old | to_json or raftpi_survey.paths['/etc/raftpi/inventory.json'].mode != '0600'
+
+# The daemon reads it by itself, and tells the boards that are not in this run.
+- name: List the removed keys and tokens
+  ansible.builtin.import_tasks: install/apply_files.yml
+  vars:
+    raftpi_files: "{{ [raftpi_new_record.removed | raftpi_removed_file] | raftpi_differing_files(raftpi_survey.paths) }}"

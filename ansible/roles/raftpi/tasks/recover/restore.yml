@@ -1,0 +1,140 @@
+---
+# Make a new cluster with one board from a backup. Each run does so, also after an interruption:
+# nothing on a board can tell whether the keys have changed since an earlier run.
+- name: Check that there is a backup
+  ansible.builtin.assert:
+    that: raftpi_backup_file is file
+    fail_msg: >-
+      {{ 'There is no file ' ~ raftpi_backup_file ~ '. ' if raftpi_backup_file else '' }}Name a backup on this computer:
+      make boards-restore raftpi_backup_file=FILE. docs/BACKUP.md says how to fetch a nightly one
+    quiet: true
+  run_once: true
+
+- name: Check that no board is left out
+  ansible.builtin.import_tasks: check/no_limit.yml
+
+- name: Find an address at which this computer reaches the board
+  ansible.builtin.import_tasks: survey/find_usable_address.yml
+
+- name: Try to reach the board
+  ansible.builtin.ping:
+  register: _raftpi_probe
+  failed_when: false
+  ignore_unreachable: true
+  check_mode: false
+
+- name: Check which boards can be reached
+  ansible.builtin.import_tasks: recover/check_lost_boards.yml
+
+- name: Check the SD cards
+  ansible.builtin.import_tasks: check/card_ids.yml
+
+- name: Check that all keys may be replaced
+  ansible.builtin.assert:
+    that: raftpi_replace_all_keys | bool
+    fail_msg: >-
+      This replaces all keys of the cluster by those in {{ raftpi_backup_file }}. Nothing was changed. If you want it, add
+      -e raftpi_replace_all_keys=true
+    quiet: true
+  run_once: true
+
+- name: Leave out the boards without raftpi
+  ansible.builtin.import_tasks: recover/leave_out_new_boards.yml
+
+- name: Determine which board begins
+  ansible.builtin.set_fact:
+    raftpi_restore_host: >-
+      {{ (raftpi_members | selectattr('host', 'in', ansible_play_hosts) | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}
+
+- name: Copy the backup to this board
+  when: inventory_hostname == raftpi_restore_host
+  block:
+    - name: Create a directory for the backup
+      ansible.builtin.file:
+        path: /opt/raftpi/restore
+        state: directory
+        owner: root
+        group: root
+        mode: "0700"
+
+    - name: Copy the backup
+      ansible.builtin.copy:
+        src: "{{ raftpi_backup_file | realpath }}"
+        dest: /opt/raftpi/restore/{{ raftpi_backup_file | basename }}
+        owner: root
+        group: root
+        mode: "0600"
+
+- name: Restore the backup
+  when: not ansible_check_mode
+  # A board that could not be stopped must not just leave the play.
+  any_errors_fatal: true
+  vars:
+    raftpi_unread_data_error: "{{ raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_stored_data', raftpi_lost | raftpi_list) }}"
+    raftpi_is_restored: "{{ raftpi_unread_data_error == '' and hostvars[raftpi_restore_host].raftpi_restore_result.rc | default(1) == 0 }}"
+  block:
+    - name: Determine which boards are named as off
+      ansible.builtin.import_tasks: recover/find_lost_options.yml
+      when: inventory_hostname == raftpi_restore_host
+
+    # After a power cut, the others would be a majority of the old cluster, beside the new one.
+    - name: Stop all boards, and let only the first one start at a boot
+      ansible.builtin.systemd_service:
+        name: raftpi
+        state: stopped
+        enabled: "{{ inventory_hostname == raftpi_restore_host }}"
+
+    - name: Write all changes to the SD card
+      ansible.builtin.import_tasks: install/sync.yml
+
+    - name: Read which revisions and locks each board knows
+      ansible.builtin.command: /usr/local/bin/raftpi recover --config /etc/raftpi/raftpi.toml --json
+      register: _raftpi_stored_data
+      changed_when: false
+      failed_when: false
+
+    - name: Make a new cluster from the backup
+      ansible.builtin.command:
+        argv: >-
+          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start']
+          + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
+          + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}
+      register: raftpi_restore_result
+      changed_when: true
+      failed_when: false
+      when: inventory_hostname == raftpi_restore_host and raftpi_unread_data_error == ""
+
+    - name: Start the boards with their old data if this has failed
+      when: not raftpi_is_restored
+      block:
+        # It may have the new cluster of an interrupted run. Then the others end when they meet it.
+        - name: Start the first board
+          ansible.builtin.systemd_service:
+            name: raftpi
+            state: started
+          when: inventory_hostname == raftpi_restore_host
+          ignore_errors: true # noqa: ignore-errors
+
+        - name: Start all boards
+          ansible.builtin.systemd_service:
+            name: raftpi
+            state: started
+            enabled: true
+          ignore_errors: true # noqa: ignore-errors
+
+        - name: Write all changes to the SD card
+          ansible.builtin.import_tasks: install/sync.yml
+
+    - name: Check that the new cluster exists
+      ansible.builtin.assert:
+        that: raftpi_is_restored
+        fail_msg: >-
+          The backup was not restored, and the boards were started with their old data again:
+          {{ raftpi_unread_data_error or hostvars[raftpi_restore_host].raftpi_restore_result.stderr }}
+        quiet: true
+      run_once: true
+
+    - name: Print what was restored, without the steps that the playbook does next
+      ansible.builtin.debug:
+        msg: "{{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout.partition('then switch on ')[0].splitlines() }}"
+      when: inventory_hostname == raftpi_restore_host
