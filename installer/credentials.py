@@ -1,15 +1,17 @@
-"""The key and the token of this computer, in the directory where `raftpi` looks for them."""
+"""The key and the token of this computer for the cluster of this clone."""
 
+import hashlib
 import itertools
 import os
 import subprocess
 import sys
+from collections.abc import Container
 from pathlib import Path
 
-from installer import earlier_clusters, paths
-from raftpi.client.find_cluster import DEFAULT_KEY
+from installer import clone_cluster, known_clusters, paths
+from installer.known_clusters import KEY_NAME
 from raftpi.system.durable_file import replace_file
-from raftpi.transport.keys import make_key_pair, read_key, write_key
+from raftpi.transport.keys import TRUST_NAME, make_key_pair, read_key, write_key
 from raftpi.web.tokens import ADMIN, add_token
 
 CLIENT_NAME = "laptop"
@@ -18,16 +20,33 @@ CONTACT_TIMEOUT_S = 35
 
 
 def key_path() -> Path:
-    return Path.home() / DEFAULT_KEY
+    return (clone_cluster.directory() or known_clusters.first_directory()) / KEY_NAME
 
 
 def token_path() -> Path:
     return key_path().with_name("token")
 
 
-def public_key() -> str:
-    """Return that of this computer, or "" if it has none. Raises KeyProblem."""
-    return read_key(key_path(), group_may_read=True).public if key_path().exists() else ""
+def find_token(hashes: Container[str]) -> Path | None:
+    """Return a file of this computer whose token has one of these hashes. Raises OSError.
+
+    A cluster with a saved token file accepts a token that was made in another directory.
+    """
+    first = known_clusters.first_directory()
+    files = (token_path(), *sorted(first.glob("token*")), *sorted(first.glob("*/*/token*")))
+    for path in filter(Path.is_file, files):
+        if hashlib.sha256(path.read_bytes().strip()).hexdigest() in hashes:
+            return path
+    return None
+
+
+def public_key(directory: Path | None = None) -> str:
+    """Return that of this computer, or "" if it has none. Raises KeyProblem.
+
+    `directory` is that of a cluster, by default of this clone's.
+    """
+    path = directory / KEY_NAME if directory else key_path()
+    return read_key(path, group_may_read=True).public if path.exists() else ""
 
 
 def new_client(name: str = CLIENT_NAME) -> dict[str, str]:
@@ -54,19 +73,24 @@ def create_token(hashes: Path, name: str = CLIENT_NAME) -> None:
     save(token_path(), f"{add_token(hashes, name, ADMIN)}\n".encode())
 
 
-def use_cluster(trusted: bytes, rights: bytes = b"") -> bool:
-    """Make the cluster with this trusted.toml the default, if it trusts the key of this computer.
+def use_cluster(trusted: bytes, rights: bytes = b"", directory: Path | None = None) -> Path | None:
+    """Store this trusted.toml, if its cluster trusts the key of this computer.
 
-    Returns whether it does. A limited key is in `rights`, the content of rights.toml.
-    Raises KeyProblem and OSError.
+    Returns its directory, or else None. Without `directory`, no other cluster is replaced.
+    A limited key is in `rights`, the content of rights.toml. Raises KeyProblem and OSError.
     """
-    if not key_path().exists() or public_key().encode() not in trusted + rights:
-        return False
-    notice = earlier_clusters.keep(key_path(), trusted)
-    save(key_path().with_name("trusted.toml"), trusted)
-    if notice:
-        print(notice, flush=True)
-    return True
+    keys = known_clusters.node_keys(trusted)
+    directory = directory or known_clusters.find(keys)
+    public = public_key(directory or known_clusters.first_directory())
+    if not public or public.encode() not in trusted + rights:
+        return None
+    directory = directory or known_clusters.add(keys)
+    copies = known_clusters.numbered_copies(keys | known_clusters.node_keys_in(directory))
+    save(directory / TRUST_NAME, trusted)
+    for copy in copies:
+        for name in (KEY_NAME, TRUST_NAME):
+            save(copy / name, (directory / name).read_bytes())
+    return directory
 
 
 def check_cluster() -> tuple[bool, str]:

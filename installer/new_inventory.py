@@ -6,6 +6,7 @@ from functools import partial
 
 from installer import (
     access,
+    clone_cluster,
     credentials,
     entries,
     inventory,
@@ -43,6 +44,7 @@ def create(session: Session) -> None:
     if any(board.is_installed for board in boards):
         _rebuild_inventory(session, session.describe(boards))
         return
+    clone_cluster.choose([], session.request)
     # The inventory comes last, so that a run that finds one has the key and the token too.
     client, tokens = credentials.new_client(), credentials.free_tokens_path()
     credentials.create_token(tokens)
@@ -52,6 +54,7 @@ def create(session: Session) -> None:
 
 def _rebuild_inventory(session: Session, states: Sequence[State]) -> None:
     print("The boards have raftpi already. Rebuilding the inventory from their files.")
+    clone_cluster.choose(states, session.request)
     hosts, tokens_text = rebuild.hosts(states), rebuild.tokens_text(states)
     source = max(current(states), key=lambda one: one.has_tokens)
     tokens = credentials.free_tokens_path(tokens_text)

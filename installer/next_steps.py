@@ -6,21 +6,27 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from installer import access, credentials
+from installer import access, clone_cluster, credentials, known_clusters
 from installer.board import Board
 from installer.members import current
 from installer.rules.health import unfinished_upgrade
+from installer.rules.record import identity
 from installer.state import State
+from raftpi.client.find_cluster import choosing_line, cluster_label
 
 COMMAND = Path(sys.executable).with_name("raftpi")
 NO_ACCESS = "The inventory lists no key of this computer. To add one: make boards YES=1"
 KEY_REMOVED = """\
 The cluster no longer accepts the key of this computer. To get a new one:
-        mv ~/.config/raftpi/client.key ~/.config/raftpi/removed.key
+        mv {0}/client.key {0}/removed.key
         make boards YES=1"""
 NO_DASHBOARD = """\
 The dashboard on {} is enabled, but does not run. To see why, run there:
         journalctl -u raftpi-web -n 20"""
+SEVERAL_CLUSTERS = """\
+This computer knows several clusters, so `raftpi` and your programs must name one.
+For the cluster of this clone, type:
+    {}"""
 COMMANDS = """\
 Next, type:
     raftpi status                   # in any directory
@@ -47,18 +53,20 @@ def link_command() -> str:
 
 def use_cluster(states: Sequence[State]) -> bool:
     """Give this computer the keys and addresses of the boards. Return whether they accept it."""
-    return any(
-        credentials.use_cluster(one.text("trusted.toml").encode(), one.text("rights.toml").encode())
-        for one in current(states)[:1]
-    )
+    for source in current(states)[:1]:
+        trusted, rights = (source.text(name).encode() for name in ("trusted.toml", "rights.toml"))
+        if directory := credentials.use_cluster(trusted, rights, clone_cluster.directory()):
+            clone_cluster.remember(directory)
+            return True
+    return False
 
 
 def after_playbook(states: Sequence[State]) -> None:
     """Let this computer use the cluster, and say so if it could not before."""
-    is_first = not credentials.key_path().with_name("trusted.toml").exists()
+    is_first = clone_cluster.directory() not in known_clusters.directories()
     if use_cluster(states) and is_first:
-        parts = ["This computer can now use the cluster. Try: raftpi status", _path_advice()]
-        print("\n" + "\n".join(filter(None, parts)))
+        first = "This computer can now use the cluster. Try: raftpi status"
+        print("\n" + "\n".join(filter(None, [first, _path_advice(), _choice_advice()])))
 
 
 def report(
@@ -81,15 +89,16 @@ def report(
     working = [one for one in source.members if one["id"] not in {state.id for state in failing}]
     if dashboards := [member["web"] for member in working if "web" in member]:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
-        if has_access and credentials.token_path().exists():
-            parts[-1] += "\nThis prints the token for it: cat ~/.config/raftpi/token"
+        if token := credentials.find_token({*map(identity, source.tokens)}):
+            parts[-1] += f"\nThis prints the token for it: cat {_in_shell(token)}"
     elif has_access:
         parts.append("To see the dashboard, run `make show` and open the link in its last line.")
-    parts.append(_path_advice())
+    parts += [_path_advice(), _choice_advice() if has_access else ""]
     is_healthy, verdict = credentials.check_cluster() if has_access else (False, "")
     if not has_access and not source.wanted.is_insecure:
         is_removed = credentials.public_key() in access.removed_identities(states)
-        left = [*left, KEY_REMOVED if is_removed else NO_ACCESS]
+        directory = _in_shell(credentials.key_path().parent)
+        left = [*left, KEY_REMOVED.format(directory) if is_removed else NO_ACCESS]
     elif is_new and is_healthy and not left:
         parts.append(COMMANDS)
     # This computer may be unable to reach a cluster that works.
@@ -108,3 +117,19 @@ def _path_advice() -> str:
         "So that your shell finds raftpi, type this line, and add it to ~/.bashrc or "
         f"~/.zshrc:\n    {line}"
     )
+
+
+def _choice_advice() -> str:
+    """Return how to name each cluster, or "" if `raftpi` needs no name."""
+    own = credentials.key_path()
+    others = [str(one / own.name) for one in known_clusters.directories() if one != own.parent]
+    if not others:
+        return ""
+    lines = [SEVERAL_CLUSTERS.format(choosing_line("RAFTPI_KEY", str(own)))]
+    for key in others:
+        lines += [f"For {cluster_label(key)}:", f"    {choosing_line('RAFTPI_KEY', key)}"]
+    return "\n".join([*lines, "To forget a cluster, delete the trusted.toml beside its key."])
+
+
+def _in_shell(path: Path) -> str:
+    return f"~/{shlex.quote(str(path.relative_to(Path.home())))}"

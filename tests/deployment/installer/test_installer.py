@@ -88,7 +88,8 @@ def test_an_invalid_board_is_refused(word):
         inventory.parse_targets([word])
 
 
-def test_a_second_cluster_destroys_no_access_to_the_first(home):
+def test_new_credentials_destroy_no_earlier_ones(home):
+    directory = home / ".config/raftpi"
     key = credentials.new_client()["public"]
     credentials.create_token(credentials.free_tokens_path())
     hashes = (home / "web-tokens.toml").read_text()
@@ -99,8 +100,7 @@ def test_a_second_cluster_destroys_no_access_to_the_first(home):
     credentials.create_token(credentials.free_tokens_path())
     assert (home / "web-tokens-2.toml").exists()
     assert (home / "web-tokens.toml").read_text() == hashes
-    assert credentials.use_cluster(f"second {key}".encode())
-    directory = home / ".config/raftpi"
+    assert credentials.use_cluster(f"second {key}".encode(), directory=directory)
     assert (directory / "token.1").read_text() == token
     assert (directory / "trusted.toml.1").read_text() == f"first {key}"
     assert {path.stat().st_mode & 0o777 for path in directory.iterdir()} == {0o600}

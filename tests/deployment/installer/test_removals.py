@@ -76,7 +76,7 @@ def cluster(monkeypatch, capsys):
     monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
     monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
-    monkeypatch.setattr(credentials, "public_key", lambda: LAPTOP["public"])
+    monkeypatch.setattr(credentials, "public_key", lambda *_: LAPTOP["public"])
     monkeypatch.setattr(Ansible, "probe", lambda _: found.probe())
     monkeypatch.setattr(Ansible, "_run_with_log", lambda _, *words: found.run(*words))
     monkeypatch.setattr(playbooks, "from_description", lambda board, _: found.state(board.name))

@@ -63,6 +63,7 @@ READERS_PATHS = {
     "ansible/inventory.draft.yml",
     "ansible/granted-access.json",
     "ansible/known-access.txt",
+    "ansible/known-cluster.json",
     "ansible/playbook.log",
     "ansible/web-tokens.toml",
     "/boot/firmware/cmdline.txt",

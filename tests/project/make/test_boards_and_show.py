@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 
 import pytest
 
@@ -13,7 +14,8 @@ from tests import ROOT
     [
         (["boards", "BOARDS=a", "b"], "Put quotes around the names"),
         (["boards", "BOARDS=a; b"], "installer a; b BOARDS=a; b "),
-        (["show"], "Run `make boards` first"),
+        (["show", f"boards_run={sys.executable} -m"], "Run `make boards` first"),
+        (["show", "boards_run=sh -c 'echo $$0 $$RAFTPI_KEY'"], "raftpi installer.show_key"),
         (["show", "RAFTPI_DIR=here"], "raftpi show --web\n"),
     ],
 )

@@ -3,6 +3,8 @@
 import os
 import pickle
 import pty
+import re
+import shutil
 import subprocess
 import sys
 
@@ -16,6 +18,7 @@ from tests import ROOT
 
 NOTE = "raftpi: using the cluster in ~/.config/raftpi (attic)"
 SHOW_CLIENT = "from raftpi.client import Client; print(Client().key is not None)"
+SHOW_NODE = "import raftpi.client.find_cluster as f; print(f.find_cluster().nodes[0].name)"
 TESTS = f"""
 import os, subprocess, sys, pytest
 from unittest import mock
@@ -86,6 +89,67 @@ def test_a_client_does_not_choose_between_the_default_and_a_practice_cluster(pyt
     assert python("-c", SHOW_CLIENT, RAFTPI_KEY="~/.config/raftpi/client.key") == "True\n"
     # A test never means the boards.
     assert python("-c", SHOW_CLIENT, PYTEST_VERSION="9") == "False\n"
+
+
+@pytest.fixture
+def second(python, tmp_path):
+    """Return the directory of a second cluster, whose node is called school."""
+    first = tmp_path / "home/.config/raftpi"
+    directory = first / "clusters/school"
+    directory.mkdir(parents=True)
+    shutil.copy(first / "client.key", directory)
+    trusted = (first / "trusted.toml").read_text()
+    (directory / "trusted.toml").write_text(trusted.replace("attic", "school"))
+    return directory
+
+
+@pytest.mark.usefixtures("second")
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("-c", SHOW_CLIENT),
+        ("-c", "from raftpi.client import AsyncClient; AsyncClient()"),
+        ("-m", "raftpi", "delete", "--prefix", "room/"),
+        ("-m", "raftpi", "backup", "."),
+        ("-m", "raftpi", "status"),
+        ("-m", "raftpi", "show"),
+    ],
+)
+def test_nothing_chooses_between_two_clusters_of_boards(python, words):
+    assert "there are two clusters" in python(*words)
+
+
+def test_each_printed_line_chooses_its_cluster_of_boards(python, second, tmp_path):
+    choices = re.findall(r"with (\w+), run `export RAFTPI_KEY=(.+?)`", python("-c", SHOW_NODE))
+    assert [name for name, _ in choices] == ["attic", "school"]
+    for name, key in choices:
+        assert python("-c", SHOW_NODE, RAFTPI_KEY=key) == f"{name}\n"
+    (tmp_path / "raftpi-cluster").mkdir()
+    (tmp_path / "raftpi-cluster/cluster.json").touch()
+    assert re.search("3 clusters.*attic.*school.*RAFTPI_DIR", python("-c", SHOW_NODE))
+
+
+@pytest.mark.parametrize(("forgotten", "left"), [(".", "attic"), ("../..", "school")])
+def test_the_cluster_that_is_not_forgotten_needs_no_name(python, second, forgotten, left):
+    (second / forgotten / "trusted.toml").unlink()
+    assert python("-c", SHOW_NODE) == f"{left}\n"
+
+
+def test_a_cluster_with_damaged_files_still_counts(python, second):
+    (second / "../../client.key").unlink()
+    (second / "../../trusted.toml").write_bytes(b"\xff")
+    assert "there are two clusters" in python("-c", SHOW_NODE)
+
+
+def test_a_directory_of_an_earlier_release_changes_no_default(python, second):
+    second.rename(second.parent.with_name("cluster-1"))
+    assert python("-c", SHOW_NODE) == "attic\n"
+
+
+def test_a_board_uses_its_own_cluster_whatever_its_user_knows(python, second, tmp_path):
+    (tmp_path / "raftpi.toml").write_text('[[member]]\nname = "own"\nclient = "127.0.0.1:1"')
+    on_board = "from raftpi.client import find_cluster as f; f.BOARD_CONFIG = 'raftpi.toml'"
+    assert python("-c", f"{on_board}; {SHOW_NODE}") == "own\n"
 
 
 def test_the_command_names_the_default_only_in_a_terminal(python):

@@ -1,0 +1,290 @@
+"""Whole runs of `make boards` in several clones, on a computer that knows a cluster already."""
+
+import re
+import shutil
+import sys
+import tomllib
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from installer import clone_cluster, credentials, known_clusters, login, paths, request, show_key
+from installer.apply import apply
+from installer.session import Session
+from installer.single_playbook import run_playbook
+from raftpi.client.find_cluster import CLUSTER_VARIABLES
+from raftpi.errors import UsageError
+from raftpi.transport.keys import make_key_pair
+from tests.deployment.installer.boards import NOW_S, three
+
+NAMES = "pi1.local pi2.local pi3.local"
+RECORD = {"settings": {number: {} for number in "123"}}
+
+
+class Boards:
+    """Stands in for Ansible and three boards. All clusters have the same host names."""
+
+    left_to_do = ()
+
+    def __init__(self):
+        self.inventories, self.variables, self.clients, self.removed = (), {}, [], []
+        self.node_key, self.is_interrupted = "", False
+
+    def trusted(self):
+        node = {"id": 1, "name": "pi1", "client": "tcp://pi1:7201", "status": "tcp://pi1:7301"}
+        tables = [("node", node | {"public": self.node_key})]
+        tables += [("client", one) for one in self.clients]
+        return "".join(
+            f"[[{kind}]]\n" + "".join(f"{name} = {value!r}\n" for name, value in table.items())
+            for kind, table in tables
+        ).replace("'", '"')
+
+    def wanted_clients(self):
+        group = yaml.load(self.inventories[0].read_text(), yaml.BaseLoader)["raftpi"]
+        return group.get("vars", {}).get("raftpi_clients", [])
+
+    def probe(self):
+        boards = [one.board for one in three(is_new=not self.node_key)]
+        return [replace(one, facts=one.facts | {"hostname": one.name}) for one in boards]
+
+    def describe(self, _boards, **_):
+        wanted = {"clients": self.wanted_clients()}
+        if not self.node_key:
+            return three(is_new=True, wanted=wanted)
+        text, record = self.trusted(), RECORD | {"removed": self.removed}
+        texts = {"trusted.toml": text}
+        return three(trusted=tomllib.loads(text), record=record, texts=texts, wanted=wanted)
+
+    def preview(self, _hosts):
+        return []
+
+    def play(self, name, *_, **__):
+        if name == "rotate-keys" or not self.node_key:
+            self.node_key = make_key_pair().public
+        self.clients = self.wanted_clients()
+        if self.is_interrupted:
+            self.is_interrupted = False
+            raise KeyboardInterrupt
+        return True
+
+
+class Computer:
+    def __init__(self, home, monkeypatch):
+        self.home, self.first, self._patch = home, home / ".config/raftpi", monkeypatch
+
+    def enter(self, clone):
+        playbooks = self.home / clone / "ansible"
+        playbooks.mkdir(parents=True, exist_ok=True)
+        for name in ("site", "rotate-keys"):
+            (playbooks / f"{name}.yml").touch()
+        for name, path in list(vars(paths).items()):
+            if isinstance(path, Path) and path.parent == paths.PLAYBOOKS and name != "ROLE":
+                self._patch.setattr(paths, name, playbooks / path.name)
+        self._patch.setattr(paths, "PLAYBOOKS", playbooks)
+
+    def make(self, clone, boards, words="", *, replaces=False, has_terminal=True):
+        """Run a command in a clone. Return how often it has asked about replacing a cluster."""
+        questions = []
+
+        def answer(question):
+            if "Do they replace" not in question:
+                return "y"
+            questions.append(boards.node_key)
+            return "y" if replaces else ""
+
+        self.enter(clone)
+        self._patch.setattr(sys.stdin, "isatty", lambda: has_terminal)
+        self._patch.setattr("builtins.input", answer)
+        boards.inventories, before = (), boards.node_key
+        with ExitStack() as stack:
+            session = Session(request.parse(words.split()), boards, stack)
+            (run_playbook if session.request.playbook else apply)(session)
+        assert set(questions) <= {before}, "a board was changed before the question"
+        return len(questions)
+
+    def shown(self, clone):
+        """Return the node keys of the cluster that `make show` uses."""
+        self.enter(clone)
+        return known_clusters.node_keys_in(Path(show_key.find_key()).parent)
+
+    def first_files(self):
+        return {one.name: one.read_bytes() for one in self.first.iterdir() if one.is_file()}
+
+    def known(self):
+        return [known_clusters.node_keys_in(one).pop() for one in known_clusters.directories()]
+
+
+@pytest.fixture
+def computer(home, monkeypatch):
+    for name in CLUSTER_VARIABLES:
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
+    return Computer(home, monkeypatch)
+
+
+@pytest.fixture
+def house(computer, capsys):
+    """Return the first cluster, which the clone `house` has set up."""
+    boards = Boards()
+    assert computer.make("house", boards, NAMES) == 0
+    assert "RAFTPI_KEY" not in capsys.readouterr().out
+    return boards
+
+
+@pytest.fixture
+def school(computer, house):
+    boards = Boards()
+    assert computer.make("school", boards, NAMES) == 1
+    return boards
+
+
+@pytest.mark.parametrize(
+    ("words", "has_terminal", "questions"), [("", True, 1), ("YES=1", True, 0), ("", False, 0)]
+)
+def test_the_first_cluster_keeps_its_files(computer, house, capsys, words, has_terminal, questions):
+    before, second = computer.first_files(), Boards()
+    asked = computer.make("my school", second, f"{NAMES} {words}", has_terminal=has_terminal)
+    assert (asked, computer.first_files()) == (questions, before)
+    directory = computer.first / "clusters/my-school"
+    modes = {one.name: one.stat().st_mode & 0o777 for one in directory.iterdir()}
+    assert modes == dict.fromkeys(["client.key", "token", "trusted.toml"], 0o600)
+    assert (directory / "token").read_bytes() != before["token"]
+    keys = re.findall("export RAFTPI_KEY=(.*)", capsys.readouterr().out.partition("Next, type")[0])
+    assert keys == [str(one / "client.key") for one in (directory, computer.first)]
+    assert computer.shown("house") == {house.node_key}
+    assert computer.shown("my school") == {second.node_key}
+
+
+@pytest.mark.parametrize("clone", ["house", "school"])
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=rotate-keys"])
+def test_a_clone_keeps_its_cluster_through_new_keys(computer, house, school, clone, words):
+    boards = house if clone == "house" else school
+    boards.node_key = boards.node_key if words else ""
+    boards.is_interrupted = True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make(clone, boards, words)
+    assert computer.make(clone, boards, words) == 0
+    assert computer.known() == [house.node_key, school.node_key]
+    assert computer.shown(clone) == {boards.node_key}
+
+
+@pytest.mark.parametrize("replaces", [False, True])
+def test_the_answer_outlasts_an_interruption(computer, house, replaces):
+    boards = Boards()
+    boards.is_interrupted = True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make("new", boards, NAMES, replaces=replaces)
+    assert computer.known() == [house.node_key]
+    assert computer.make("new", boards) == 0
+    assert computer.known() == [house.node_key] * (not replaces) + [boards.node_key]
+
+
+def test_a_run_that_could_not_ask_leaves_the_question_open(computer, house):
+    boards = Boards()
+    boards.is_interrupted = True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make("new", boards, NAMES, has_terminal=False)
+    assert computer.make("new", boards, replaces=True) == 1
+    assert computer.known() == [boards.node_key]
+
+
+def test_a_new_clone_recognises_the_boards_by_their_keys(computer, house, school):
+    assert computer.make("new", school, NAMES) == 0
+    assert computer.known() == [house.node_key, school.node_key]
+    assert computer.shown("new") == {school.node_key}
+
+
+def test_the_clone_of_a_replaced_cluster_does_not_take_its_place_back(computer, house):
+    new = Boards()
+    computer.make("new", new, NAMES, replaces=True)
+    with pytest.raises(UsageError, match="knows no cluster"):
+        computer.shown("house")
+    assert computer.make("house", house) == 1
+    assert computer.known() == [new.node_key, house.node_key]
+
+
+@pytest.mark.parametrize("how", ["copy", "no inventory", "damaged note"])
+def test_a_clone_that_may_mean_other_boards_asks(computer, house, how):
+    clone, boards = "copy" if how == "copy" else "house", Boards()
+    if how == "copy":
+        shutil.copytree(computer.home / "house", computer.home / clone)
+    elif how == "no inventory":
+        paths.INVENTORY.unlink()
+    else:
+        paths.KNOWN_CLUSTER.write_text("[]")
+    assert computer.make(clone, boards, NAMES) == 1
+    assert computer.known() == [house.node_key, boards.node_key]
+
+
+def test_a_dry_run_asks_and_stores_nothing(computer, house):
+    paths.KNOWN_CLUSTER.unlink()
+    assert computer.make("house", Boards(), "PLAYBOOK=site ARGS=--check") == 0
+    assert (paths.KNOWN_CLUSTER.exists(), computer.known()) == (False, [house.node_key])
+
+
+def test_a_forgotten_cluster_returns_only_with_its_clone(computer, house, school):
+    (computer.first / "trusted.toml").unlink()
+    with pytest.raises(UsageError, match="knows no cluster"):
+        computer.shown("house")
+    third = Boards()
+    computer.make("third", third, NAMES)
+    assert not (computer.first / "trusted.toml").exists()
+    assert computer.make("house", house) == 0
+    assert computer.known() == [house.node_key, school.node_key, third.node_key]
+
+
+def test_a_clone_follows_its_files_to_the_first_directory(computer, school):
+    for path in (computer.first / "clusters/school").iterdir():
+        path.replace(computer.first / path.name)
+    school.node_key = ""
+    assert computer.make("school", school) == 0
+    assert computer.known() == [school.node_key]
+    assert known_clusters.directories() == [computer.first]
+
+
+def test_the_show_prefers_the_clone_to_the_variable(computer, house, school, monkeypatch):
+    monkeypatch.setenv("RAFTPI_KEY", str(computer.first / "client.key"))
+    assert computer.shown("school") == {school.node_key}
+    assert computer.shown("new") == {house.node_key}
+
+
+def test_a_new_key_for_the_second_cluster_leaves_that_of_the_first(computer, school, capsys):
+    before, (client,) = computer.first_files(), school.clients
+    school.clients, school.removed = [], [client["public"]]
+    other = make_key_pair().public
+    paths.INVENTORY.write_text(paths.INVENTORY.read_text().replace(client["public"], other))
+    computer.make("school", school)
+    ((old, new),) = re.findall(r"mv ~/(\S+) ~/(\S+)", capsys.readouterr().out)
+    (computer.home / old).rename(computer.home / new)
+    computer.make("school", school)
+    assert credentials.public_key() in {one["public"] for one in school.clients} - {other}
+    assert computer.first_files() == before
+
+
+def test_the_directories_of_an_earlier_release_stay_current(computer, house, school):
+    """0.10.0 has kept both clusters in numbered directories, and its clones have no note."""
+    shutil.move(computer.first / "clusters/school", computer.first / "cluster-2")
+    (computer.first / "cluster-1").mkdir()
+    shutil.copy(computer.first / "trusted.toml", computer.first / "cluster-1")
+    for note in computer.home.glob("*/ansible/known-cluster.json"):
+        note.unlink()
+    assert computer.shown("house") == {house.node_key}
+    assert computer.make("house", house, "PLAYBOOK=rotate-keys") == 0
+    assert computer.known() == [house.node_key]
+    assert computer.make("school", school, "PLAYBOOK=rotate-keys") == 0
+    assert computer.known() == [house.node_key, school.node_key]
+    for name, boards in (("cluster-1", house), ("cluster-2", school)):
+        assert known_clusters.node_keys_in(computer.first / name) == {boards.node_key}
+
+
+def test_a_token_is_found_in_the_directory_of_another_cluster(computer, school):
+    for clone, directory in (("house", "."), ("school", "clusters/school")):
+        tokens = tomllib.loads((computer.home / clone / "ansible/web-tokens.toml").read_text())
+        found = credentials.find_token({one["sha256"] for one in tokens["token"]})
+        assert found == computer.first / directory / "token"
+    assert credentials.find_token({"0" * 64}) is None
+    assert clone_cluster.directory() == computer.first / "clusters/school"
