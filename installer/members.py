@@ -1,8 +1,8 @@
 """Who is a member. The leader knows it; without one, the files of the boards may disagree."""
 
-from collections import Counter
 from collections.abc import Sequence
 
+from installer.rules.members import listed_by_most
 from installer.state import State, Table, cluster_of
 
 
@@ -18,9 +18,8 @@ def in_files(states: Sequence[State]) -> list[Table]:
 
 def certain_ids(states: Sequence[State]) -> set[int]:
     """Return the ids that the leader lists, or without one, that most boards list."""
-    counts = Counter(member["id"] for member in in_files(states))
-    board_count = sum(1 for state in states if state.id)
-    return ids(of_leader(states)) or {one for one in counts if 2 * counts[one] > board_count}
+    lists = [[one["id"] for one in state.members] for state in states if state.id]
+    return ids(of_leader(states)) or set(listed_by_most(lists))
 
 
 def certain_hosts(states: Sequence[State]) -> list[str]:

@@ -7,12 +7,12 @@
   tasks:
     - name: Determine the address by which the other boards reach this one
       ansible.builtin.set_fact:
-        probe_address: >-
-          {{ raftpi_address | default(raftpi_static_address, true) | default(ansible_host, true)
-          | default(inventory_hostname) | split('/') | first }}
+        probe_address: "{{ inventory_hostname | raftpi_board_address(hostvars[inventory_hostname]) }}"
 
     - name: Find an address at which this computer reaches the board
-      ansible.builtin.import_tasks: ../ansible/roles/raftpi/tasks/survey/find_usable_address.yml
+      ansible.builtin.import_role:
+        name: "{{ playbook_dir }}/../ansible/roles/raftpi"
+        tasks_from: survey/find_usable_address
 
     - name: Collect facts
       ansible.builtin.raw: >-

@@ -90,6 +90,7 @@ def start_and_print(
                 "revision": made.index,
                 "lock_pause_ms": made.lock_pause_ms,
                 "set_aside": made.set_aside or None,
+                "origin": note or None,
             }
         )
         return 0

@@ -22,5 +22,5 @@
         src: "{{ role_directory }}/templates/{{ item }}.j2"
         dest: "{{ directory }}/{{ inventory_hostname }}-{{ item }}"
         mode: "0644"
-      loop: [raftpi.toml, members.toml, trusted.toml, lamp.conf, network.conf, watchdog.conf]
+      loop: [raftpi.toml, lamp.conf, network.conf, watchdog.conf]
       when: wanted is undefined or (inventory_hostname ~ '-' ~ item) in wanted

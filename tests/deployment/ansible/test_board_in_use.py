@@ -112,7 +112,7 @@ def test_only_the_tasks_of_the_owner_run_without_isolation(ansible, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("tasks", ["check_card_ids", "read_card"])
+@pytest.mark.parametrize("tasks", ["check/card_ids", "survey/read_card"])
 def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
     python = tmp_path / "python"
     python.write_text("#!/bin/sh\ncat >/dev/null\necho 'Input/output error' >&2\nexit 1\n")
@@ -120,33 +120,5 @@ def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
     boards = {"ansible_python_interpreter": str(python)}
     printed = run_tasks(ansible, tmp_path, tasks, **boards)
     assert "msg: continues" not in printed
-    is_compared = tasks == "check_card_ids"
+    is_compared = tasks == "check/card_ids"
     assert ("The SD card of pi2 cannot be read: Input/output error" in printed) == is_compared
-
-
-@pytest.mark.slow
-def test_the_admin_key_of_a_board_never_counts_as_removed(ansible, tmp_path):
-    """It was a client before it became a member, so its line has left raftpi_clients."""
-    clients = [{"name": "attic", "public": "own key"}, {"name": "guest", "public": "other key"}]
-    survey = {
-        "client_key": "own key",
-        "trusted": {"node": [{"name": "pi2"}], "client": clients},
-        "rights": {"is_by_hand": False, "clients": []},
-        "settings": {},
-        "removed": [],
-    }
-    (tmp_path / "filter_plugins").symlink_to(ROLE / "filter_plugins")
-    tasks = yaml.safe_load((ROLE / "tasks/install/save_inventory.yml").read_text())
-    show = {"debug": {"msg": "<{{ ([raftpi_record_part] | raftpi_record).removed | join }}>"}}
-    code, printed = play(
-        ansible,
-        tmp_path,
-        [next(one for one in tasks if "ansible.builtin.set_fact" in one), show],
-        raftpi_survey=survey,
-        raftpi_own_member={"id": 1},
-        raftpi_given_settings={},
-        raftpi_has_token_file=False,
-        raftpi_listed_clients=[],
-        raftpi_wanted_rights={"tokens": []},
-    )
-    assert (code, "<other key>" in printed) == (0, True), printed

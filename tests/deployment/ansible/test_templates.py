@@ -7,8 +7,8 @@ from zipfile import ZipFile
 
 import pytest
 
+from installer.rules.toml import with_members
 from raftpi.config.file import load_config
-from raftpi.transport.keys import read_trust
 from tests.deployment.ansible.conftest import Run
 from tests.deployment.ansible.paths import PLAYBOOKS, ROLE
 
@@ -32,7 +32,7 @@ def rendered(ansible: Run, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def render(ansible: Run, directory: Path, *, all_files: bool = False, **variables: object) -> int:
     if not all_files:  # each takes half a second
-        variables["wanted"] = ["pi4-raftpi.toml", "pi4-trusted.toml"]
+        variables["wanted"] = ["pi4-raftpi.toml"]
     given = variables | {
         "directory": str(directory),
         "role_directory": str(ROLE),
@@ -57,39 +57,17 @@ def test_every_board_of_the_example_has_a_valid_configuration(rendered: Path) ->
     assert not any(config.warnings for config in configs)
 
 
-def test_only_the_members_are_replaced_whatever_comment_follows(rendered: Path) -> None:
-    task = (ROLE / "tasks/access/publish_members.yml").read_text()
-    found = re.search("regexp: '(.*)'", task)
-    assert found is not None
-    tables = (rendered / "pi4-members.toml").read_text()
+def test_new_members_give_the_file_that_the_template_would(rendered: Path) -> None:
     text = (rendered / "pi4-raftpi.toml").read_text()
-    head, _, tail = text.partition("# The daemon does not use")
-    old = f"{head}# The lamp and the gateway come last{tail[tail.index(chr(10)) :]}"
-    for present in (text, old, old.replace("# The lamp and the gateway come last\n", "")):
-        changed = present.replace("192.168.1.12", "10.0.0.1")
-        assert changed != present
-        assert re.subn(found[1], tables, changed, flags=re.MULTILINE) == (present, 1)
+    tables = text[text.index("[[member]]") : text.index("# The daemon does not use")]
+    assert "192.168.1.12" in tables
+    assert with_members(text.replace("192.168.1.12", "10.0.0.1"), tables) == text
 
 
 def test_the_example_has_both_types_of_led(rendered: Path) -> None:
     lamps = [load_config(str(rendered / f"{name}-raftpi.toml")).lamp for name in BOARDS]
     assert [lamp.common for lamp in lamps] == ["cathode", "cathode", "anode"]
     assert (lamps[2].red, lamps[2].green, lamps[2].blue) == (5, 6, 13)
-
-
-def test_every_board_has_the_same_trusted_keys(rendered: Path) -> None:
-    texts = {(rendered / f"{name}-trusted.toml").read_text() for name in BOARDS}
-    assert len(texts) == 1
-    trust = read_trust(rendered / "pi4-trusted.toml")
-    assert [(node.id, node.name) for node in trust.nodes] == [
-        (1, "pi4"),
-        (2, "zero1"),
-        (3, "zero2"),
-    ]
-    assert trust.nodes[1].status == "tcp://192.168.1.12:7301"
-    roles = {client.name: client.role for client in trust.clients}
-    assert trust.clients[-1].public == CLIENT["public"]
-    assert roles == {"pi4": "admin", "zero1": "admin", "zero2": "admin", "anna": "ordinary"}
 
 
 def test_the_environment_of_the_led_service_is_quoted(rendered: Path) -> None:
@@ -180,17 +158,3 @@ def test_new_settings_are_written_only_when_a_release_that_knows_them_is_selecte
         p.name for p in tmp_path.glob("*") if p.is_file() and "[strip]" in p.read_text()
     )
     assert written == ["first", "first.before", "known", "known.before", "unknown"]
-
-
-def test_both_files_keep_the_old_address_of_a_board_until_its_restart(ansible, tmp_path):
-    old = {"id": 2, "client": "tcp://zero1.local:7201"}
-    given = {
-        "raftpi_wheel": str(tmp_path / "raftpi-9.9-py3-none-any.whl"),
-        "raftpi_survey": {"settings": {"member": [old]}},
-        "raftpi_known_nodes": {"online": [1, 2, 3], "members": [1, 2, 3]},
-        "raftpi_awaits_restart": True,
-    }
-    ZipFile(given["raftpi_wheel"], "w").close()
-    assert render(ansible, tmp_path, **given) == 0
-    for name in ("raftpi.toml", "trusted.toml"):
-        assert old["client"] in (tmp_path / f"pi4-{name}").read_text(), name

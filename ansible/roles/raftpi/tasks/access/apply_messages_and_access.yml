@@ -27,17 +27,10 @@
           To write it again while a board is off: make boards-site
         quiet: true
 
-    - name: Keep the keys and addresses of the boards
-      ansible.builtin.set_fact:
-        raftpi_member_tables: "{{ raftpi_survey.settings.member | default([]) }}"
-        raftpi_trusted_keys:
-          nodes: "{{ raftpi_survey.trusted.node }}"
-          clients: >-
-            {{ raftpi_survey.trusted.client | default([]) | selectattr('name', 'in', raftpi_survey.trusted.node | map(attribute='name') | list) | list
-            + raftpi_trusted_keys.clients | selectattr('name', 'in', raftpi_listed_clients | map(attribute='name') | map('string') | list) | list }}
-
     - name: Publish the keys
       ansible.builtin.import_tasks: access/publish_members.yml
+      vars:
+        raftpi_stage: partial
 
 - name: Write all changes to the SD card
   ansible.builtin.import_tasks: install/sync.yml

@@ -3,29 +3,35 @@
 # for this. The board is raftpi_target_host, or else the one that runs these tasks.
 - name: Determine the members and keys that all boards get now
   ansible.builtin.set_fact:
-    raftpi_members_text: "{{ lookup('ansible.builtin.template', 'members.toml.j2') }}"
-    raftpi_trusted_text: "{{ lookup('ansible.builtin.template', 'trusted.toml.j2') }}"
+    raftpi_trust: "{{ hostvars | raftpi_trust_plan(raftpi_run, raftpi_granted_rights.rights_text) }}"
 
 - name: Install the public keys
   raftpi_file:
-    content: "{{ raftpi_trusted_text }}"
+    content: "{{ raftpi_trust.trusted_text }}"
     dest: /etc/raftpi/trusted.toml
-  when: "[raftpi_access_files.trusted] | raftpi_differing_files(raftpi_found_paths) != []"
+  when: raftpi_trust.trusted_files != []
   register: raftpi_trusted_file
 
-# New boards get the whole file later.
+# The other settings in it change only when it is the board's turn.
+- name: Read raftpi.toml
+  ansible.builtin.slurp:
+    src: /etc/raftpi/raftpi.toml
+  when: raftpi_trust.compares_members
+  register: raftpi_settings_read
+
 - name: Update the members in raftpi.toml
-  ansible.builtin.replace:
-    path: /etc/raftpi/raftpi.toml
-    regexp: '(?s)^\[\[member\]\]\n.*?(?=^(?:#[^\n]*\n)?\[lamp\]$)'
-    replace: "{{ raftpi_members_text }}"
+  ansible.builtin.copy:
+    content: "{{ raftpi_text_with_members }}"
+    dest: /etc/raftpi/raftpi.toml
+    owner: root
+    group: root
+    mode: "0644"
     # Exit codes 11 to 17 concern keys and data, which later tasks may still replace.
-    validate: sh -c '/usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
+    validate: sh -c 'sync "$0"; /usr/local/bin/raftpi node --config "$0" --check; case $? in 0|1[1-7]) ;; *) exit 1;; esac' %s
   vars:
-    ansible_remote_tmp: /var/tmp # otherwise the module creates one for root, with a warning
-  when:
-    - hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.settings != {}
-    - not (raftpi_is_survey_valid and raftpi_survey.settings | raftpi_has_members(raftpi_members_text))
+    raftpi_present_text: "{{ raftpi_settings_read.content | b64decode }}"
+    raftpi_text_with_members: "{{ raftpi_present_text | raftpi_with_members(raftpi_trust.members_text) }}"
+  when: raftpi_trust.compares_members and raftpi_text_with_members != raftpi_present_text
   register: raftpi_members_file
 
 # The gateway reads them by itself. A stopped daemon stays stopped. In a rollback, the daemon of this
@@ -37,14 +43,6 @@
     || systemctl try-reload-or-restart {{ raftpi_reload_option }} raftpi.service
   vars:
     raftpi_reload_option: "{{ '--no-block' if raftpi_target_host | default('') == inventory_hostname else '' }}"
-    raftpi_has_new_files: >-
-      {{ [raftpi_trusted_file, raftpi_members_file, raftpi_written_rights, raftpi_deleted_rights] | select('changed') | list != [] }}
+    raftpi_has_new_files: "{{ raftpi_trusted_file is changed or raftpi_members_file is changed or raftpi_written_rights is changed }}"
   changed_when: raftpi_has_new_files
-  when:
-    # A new board has got its unit after the survey.
-    - >-
-      raftpi_is_last_step | default(false)
-      or 'raftpi.service' in hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.files
-    - >-
-      raftpi_has_new_files
-      or hostvars[raftpi_target_host | default(inventory_hostname)].raftpi_survey.in_force.published | default('') != raftpi_published_hash
+  when: raftpi_trust.may_reload and (raftpi_has_new_files or raftpi_trust.has_missed_reload)

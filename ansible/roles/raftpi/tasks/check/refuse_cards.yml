@@ -22,11 +22,12 @@
     - name: Collect information about the board
       ansible.builtin.import_tasks: survey/survey.yml
 
-    - name: Determine whether a key or a token loses access
+    - name: Read the copy of the inventory
+      ansible.builtin.import_tasks: survey/read_record.yml
+
+    - name: Determine whether a key, a token or a person loses access
       ansible.builtin.set_fact:
-        raftpi_loses_access: >-
-          {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients + (raftpi_survey.rights.tokens if raftpi_has_token_file else []))
-          | raftpi_loses_access(raftpi_listed_clients + (raftpi_listed_clients | raftpi_wanted_rights(raftpi_tokens_text)).tokens) }}
+        raftpi_loses_access: "{{ raftpi_removals.takes_away }}"
 
     - name: Apply the settings for messages and access
       ansible.builtin.include_tasks: access/apply_messages_and_access.yml

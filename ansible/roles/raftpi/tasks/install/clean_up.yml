@@ -13,17 +13,16 @@
 
 - name: Give keys and tokens their new rights
   ansible.builtin.import_tasks: access/install_rights.yml
-  when: raftpi_wanted_rights is defined
+  when: raftpi_granted_rights is defined
   vars:
-    raftpi_is_last_step: true
+    raftpi_stage: last
 
 # All boards work with the new release and settings. So nothing needs the old keys any more.
 - name: Drop old keys
   ansible.builtin.import_tasks: access/publish_members.yml
   when: not ansible_check_mode
   vars:
-    raftpi_is_last_step: true
-    raftpi_keeps_old_keys: false
+    raftpi_stage: last
 
 - name: Delete old private keys
   ansible.builtin.file:

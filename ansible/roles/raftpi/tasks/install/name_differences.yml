@@ -3,7 +3,8 @@
   ansible.builtin.set_fact:
     raftpi_differences: >-
       {{ raftpi_survey | raftpi_difference_texts(new_people=raftpi_new_people,
-      file_differences=raftpi_file_differences + raftpi_permission_differences,
+      file_differences=raftpi_file_differences + raftpi_permission_differences
+      + raftpi_granted_rights.rights_files + raftpi_granted_rights.token_files + raftpi_trust.trusted_files,
       access_files=raftpi_access_files,
       service_files=raftpi_service_files + [raftpi_settings_file] if raftpi_changes else [],
       unit_differences=raftpi_unit_differences) }}
@@ -23,7 +24,7 @@
 - name: Determine whether all boards are still as the survey has found them
   ansible.builtin.set_fact:
     raftpi_is_survey_valid: >-
-      {{ raftpi_members_file is not changed and raftpi_deleted_rights is not changed
+      {{ raftpi_members_file is not changed
       and ansible_play_hosts | map('extract', hostvars, 'raftpi_differences') is not any
       and ansible_play_hosts | map('extract', hostvars, 'raftpi_changes') is not any
       and ansible_play_hosts | map('extract', hostvars, 'raftpi_is_new') is not any }}

@@ -1,27 +1,20 @@
 ---
 # This comes before keys and tokens are deleted, so that an interrupted run cannot forget them.
-# The settings include the destinations of notifications, which are secrets.
 - name: Read the copy of the inventory
-  ansible.builtin.slurp:
-    src: /etc/raftpi/inventory.json
-  register: raftpi_record_file
-  failed_when: false
-  no_log: true
+  ansible.builtin.import_tasks: survey/read_record.yml
 
 - name: Determine what this board adds to the copy
   ansible.builtin.set_fact:
     raftpi_record_part:
       id: "{{ raftpi_own_member.id }}"
       member_ids: "{{ raftpi_survey.settings.member | default([]) | map(attribute='id') }}"
-      old: "{{ raftpi_record_file.content | default('') | raftpi_read_record }}"
+      old: "{{ raftpi_old_record }}"
       settings: "{{ raftpi_given_settings }}"
       applies_only_messages: "{{ raftpi_applies_only_messages | default(false) }}"
-      had_access: >-
-        {{ (raftpi_survey | raftpi_without_strips | raftpi_installed_clients
-        + (raftpi_survey.rights.tokens if raftpi_has_token_file else [])) | map('raftpi_identity') }}
-      removed: "{{ raftpi_survey.removed }}"
-      # The board's own key may have been in raftpi_clients before the board became a member.
-      has_access: "{{ (raftpi_listed_clients + raftpi_wanted_rights.tokens) | map('raftpi_identity') | list + [raftpi_survey.client_key] }}"
+      had_access: "{{ raftpi_access.had_access }}"
+      removed: "{{ raftpi_access.removed }}"
+      has_access: "{{ raftpi_access.has_access }}"
+    raftpi_leaving_people: "{{ raftpi_removals.people }}"
   no_log: true
 
 - name: Remove people, while the copy still lists them

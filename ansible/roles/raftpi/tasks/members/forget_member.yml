@@ -7,14 +7,11 @@
     raftpi_release: none
   when: inventory_hostname != raftpi_selected_board.host
 
-# The next step also gives clients the roles that the inventory has now.
-- name: Take away the rights of keys that the inventory no longer has
+# The last step also gives clients the roles that the inventory has now.
+- name: Take away the access that the inventory no longer gives
   when: inventory_hostname != raftpi_selected_board.host and raftpi_survey.is_installed
   vars:
-    raftpi_has_token_file: false
-    raftpi_all_rights: >-
-      {{ raftpi_wanted_rights | raftpi_with_strips(groups['raftpi'] | raftpi_members(hostvars, raftpi_doubtful_hosts)
-      | rejectattr('id', 'equalto', raftpi_selected_board.id) | list, hostvars) }}
+    raftpi_stage: removal
   block:
     - name: Check the rights of keys
       ansible.builtin.import_tasks: check/rights.yml
@@ -27,13 +24,8 @@
     - name: Take rights away
       ansible.builtin.import_tasks: access/install_rights.yml
 
-- name: Forget the key and the address
-  ansible.builtin.import_tasks: access/publish_members.yml
-  vars:
-    raftpi_members: "{{ groups['raftpi'] | difference([raftpi_selected_board.host] + raftpi_doubtful_hosts) | raftpi_members(hostvars) }}"
-    raftpi_unlisted_members: >-
-      {{ raftpi_members | raftpi_unlisted_members(hostvars, raftpi_known_nodes.members | difference([raftpi_selected_board.id])) }}
-  when: inventory_hostname != raftpi_selected_board.host and raftpi_survey.is_installed
+    - name: Forget the key and the address
+      ansible.builtin.import_tasks: access/publish_members.yml
 
 - name: Write all changes to the SD card
   ansible.builtin.import_tasks: install/sync.yml

@@ -96,7 +96,7 @@
     - name: Make a new cluster from the backup
       ansible.builtin.command:
         argv: >-
-          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start']
+          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start', '--json']
           + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
           + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}
       register: raftpi_restore_result
@@ -134,7 +134,7 @@
         quiet: true
       run_once: true
 
-    - name: Print what was restored, without the steps that the playbook does next
+    - name: Print what was restored
       ansible.builtin.debug:
-        msg: "{{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout.partition('then switch on ')[0].splitlines() }}"
+        msg: "{{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout | from_json | raftpi_restored_lines }}"
       when: inventory_hostname == raftpi_restore_host

@@ -13,7 +13,7 @@
         raftpi_words:
           - "{{ ansible_playbook_python }}"
           - -I
-          - "{{ role_path | default(playbook_dir ~ '/../ansible/roles/raftpi') }}/files/usable_address.py"
+          - "{{ role_path }}/files/usable_address.py"
           - "{{ raftpi_ssh_host }}"
           - "{{ raftpi_ssh_port }}"
           - "{{ raftpi_static_address | default('', true) | string | split('/') | first }}"
