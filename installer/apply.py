@@ -17,12 +17,13 @@ from installer import (
     new_inventory,
     next_steps,
     old_addresses,
+    partial_run,
     paths,
     plan,
     yaml_text,
 )
 from installer.board import Board
-from installer.playbooks import WITHOUT_VERDICT, FullCards
+from installer.playbooks import FullCards
 from installer.session import Session
 from installer.state import State, Table
 from raftpi.errors import UsageError
@@ -58,10 +59,7 @@ def _apply_despite_full_cards(session: Session) -> bool:
         # The full card is the problem to report. The last line names what is still accepted.
         with suppress(UsageError):
             states = session.describe_and_check(others, listed, offers_access=False)
-            hosts = members.certain_hosts(states)
-            if hosts and access.takes_away(states):
-                off = [one for one in listed if one.name not in hosts]
-                _play_partial(session, states, hosts, off)
+            partial_run.stop(session, states, listed, str(error))
         raise
 
 
@@ -82,15 +80,15 @@ def _apply(session: Session) -> bool:
     reached = [one for one in boards if not one.is_silent]
     described = session.describe_and_check(reached, boards, offers_access=had_inventory)
     if session.contradictions:
-        _take_access_away(session, [one for one in described if one.board.name not in new], boards)
-        return False
+        known = [one for one in described if one.board.name not in new]
+        partial_run.stop(session, known, boards, cards.text(session.contradictions))
     states, lines = _with_new_hosts(described, new)
     session.ansible.inventories = [paths.INVENTORY]
     plan.check_majority(states)
     votes = plan.without_vote(states) if request.can_agree and not silent else {}
     session.check_boards(boards, described, joining=[one.board for one in votes.get("add", [])])
     if silent:
-        _apply_partly(session, states, silent)
+        _apply_partly(session, states, boards)
         return False
 
     text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
@@ -103,70 +101,29 @@ def _apply(session: Session) -> bool:
         )
         access.remember(access.wanted(states))
     is_new = not any(one.has_data for one in states)
-    states = _play(session, states, [*votes] or ["site"])
-    left = [*plan.left_to_do(states), *old_addresses.reminders(states)]
-    _report(session, states, left, is_new=is_new)
+    states = session.play(states, [*votes] or ["site"])
+    session.left += [*plan.left_to_do(states), *old_addresses.reminders(states)]
+    _report(session, states, is_new=is_new)
     return not (votes and plan.without_vote(states))
 
 
-def _apply_partly(session: Session, states: list[State], silent: Sequence[Board]) -> None:
-    """Give the members that answer the changes that do not need the `silent` boards."""
+def _apply_partly(session: Session, states: list[State], listed: Sequence[Board]) -> None:
+    """Give the members that answer the changes that do not need the silent boards."""
+    silent = [one for one in listed if one.is_silent]
     problems = [*checks.login_problems(silent), IF_LOST]
     hosts = members.certain_hosts(states)
     if not hosts or members.possible_ids(states).isdisjoint(one.id for one in silent):
         raise login.refusal(problems)
     print(f"No answer from {', '.join(one.name for one in silent)}.")
-    _play_partial(session, states, hosts, silent)
+    _report(session, partial_run.play(session, states, listed))
     print("", *problems, "When all boards answer, run `make boards` again.", sep="\n")
 
 
-def _take_access_away(session: Session, states: list[State], listed: Sequence[Board]) -> None:
-    """Do the same while SD cards contradict the inventory. `states` are those of the others."""
-    hosts = members.certain_hosts(states)
-    if not hosts:
-        raise cards.refusal(session.contradictions)
-    off = [one for one in listed if one.id and one not in [state.board for state in states]]
-    print(cards.text(session.contradictions))
-    if off:
-        print(f"So these boards count as off: {', '.join(one.name for one in off)}.")
-    session.ansible.inventories = [paths.INVENTORY]
-    _play_partial(session, states, hosts, off)
-    print(f"\n{cards.text(session.contradictions)}\nThen run `make boards` again.")
-
-
-def _play_partial(
-    session: Session, states: list[State], hosts: Sequence[str], off: Sequence[Board]
-) -> None:
-    steps = yaml_text.indented(plan.partial_steps(states), 4)
-    print("\n".join([f"Plan, only for {', '.join(hosts)}:", *steps]))
-    _, removed = access.changes(states)
-    if removed and session.request.can_agree:
-        session.request.confirm("Go on?")
-    options = [*cards.options(session.contradictions), "--limit", ",".join(hosts)]
-    states = _play(session, states, ["partial"], options)
-    _report(session, states, plan.left_after_partial(states, off))
-
-
-def _play(
-    session: Session, states: list[State], playbooks: Sequence[str], options: Sequence[str] = ()
-) -> list[State]:
-    """Run the playbooks, and return the states after them."""
-    print(f"This can take some minutes. Ansible's output goes to {paths.LOG}.")
-    changes = [session.ansible.play(name, [*options, *WITHOUT_VERDICT]) for name in playbooks]
-    # The gateway of a board that was booting may have started meanwhile.
-    if any(changes) or any(one.lacks_dashboard for one in states):
-        states = session.ansible.describe([one.board for one in states])
-    access.remember_result(states)
-    return states
-
-
-def _report(
-    session: Session, states: Sequence[State], left: Sequence[str], *, is_new: bool = False
-) -> None:
+def _report(session: Session, states: Sequence[State], *, is_new: bool = False) -> None:
     def verdict_of(board: Board) -> str:
         return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
 
-    notes = [*left, *session.ansible.left_to_do, *session.slips, *session.doubts]
+    notes = [*session.left, *session.ansible.left_to_do, *session.slips, *session.doubts]
     print(f"\n{next_steps.report(states, session.advice, notes, verdict_of, is_new=is_new)}")
 
 

@@ -37,7 +37,7 @@ def choose(states: Sequence[State], request: Request) -> None:
     Call it before a board or a credential changes. Boards without `states` are blank. Only an
     answer in a terminal replaces a cluster. Raises OSError and UsageError.
     """
-    if "--check" in request.options:
+    if request.is_dry:
         return
     keys = {key for state in current(states) for key in state.node_keys}
     own = directory()
