@@ -35,7 +35,7 @@ SPAN = re.compile(r"`([^`\n]+)`")
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 BOARD_PATH = re.compile(r"/(?:etc|opt|var/lib|run|boot)/[\w./-]*\w")
 REPOSITORY_PATH = re.compile(r"\b(?:ansible|scripts|docs|systemd|raftpi|tests)/[\w./-]+\.\w+")
-SHIPPED = ("raftpi", "ansible", "systemd", "deploy", "examples")
+SHIPPED = ("raftpi", "ansible", "installer", "systemd", "deploy", "examples")
 # Files that the reader creates or copies.
 READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml", "own.yml"}
 READERS_PATHS = {
