@@ -9,8 +9,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from bench.program import TIMEOUT_S, VALUE, Operations
+from bench.program import TIMEOUT_S, VALUE_BYTES, Operations
 from bench.slow_core import catch_up
+from bench.values import is_value, new_value
 
 # etcd's lease is not renewed, so it must last for the whole run.
 LOCK_TTL_S = 3600
@@ -27,11 +28,11 @@ def client(config: str, key: str) -> Operations:
             return True
 
     return {
-        "get": lambda: own.get("key").value == VALUE,
-        "update": lambda: own.update("key", lambda entry: entry.value),
-        "put": lambda: own.put("key", VALUE),
+        "get": lambda: is_value(own.get("key").value, VALUE_BYTES),
+        "update": lambda: own.update("key", lambda _: new_value(VALUE_BYTES)),
+        "put": lambda: own.put("key", new_value(VALUE_BYTES)),
         "lock": lock,
-        "event": lambda: own.put("watched", VALUE),
+        "event": lambda: own.put("watched", new_value(VALUE_BYTES)),
         "watch": lambda: iter(own.watch("watched")),
     }
 
@@ -43,9 +44,9 @@ def pyetcd(endpoint: str) -> Operations:
     lease, parts = own.lease(LOCK_TTL_S), own.transactions
 
     def update() -> bool:
-        value, meta = own.get("key")
+        _, meta = own.get("key")
         is_unchanged = parts.mod("key") == meta.mod_revision
-        return own.transaction([is_unchanged], [parts.put("key", value)], [])[0]
+        return own.transaction([is_unchanged], [parts.put("key", new_value(VALUE_BYTES))], [])[0]
 
     def lock() -> bool:
         # The library's own lock needs one more write, for a new lease.
@@ -53,11 +54,11 @@ def pyetcd(endpoint: str) -> Operations:
         return own.transaction([is_free], [take], [])[0] and own.delete("lock")
 
     return {
-        "get": lambda: own.get("key")[0] == VALUE,
+        "get": lambda: is_value(own.get("key")[0], VALUE_BYTES),
         "update": update,
-        "put": lambda: own.put("key", VALUE),
+        "put": lambda: own.put("key", new_value(VALUE_BYTES)),
         "lock": lock,
-        "event": lambda: own.put("watched", VALUE),
+        "event": lambda: own.put("watched", new_value(VALUE_BYTES)),
         "watch": lambda: own.watch("watched")[0],
     }
 

@@ -20,14 +20,14 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing
 from functools import partial
 from itertools import count
+from operator import methodcaller
 from pathlib import Path
 
 from bench import disk_image
 from bench.beside_release import print_row
 from bench.commands_beside_release import prepare_trees
 from bench.load import loop
-from bench.load.client import KEY_COUNT, VALUE
-from bench.load.raftpi_client import RaftpiClient
+from bench.load.client import KEY_COUNT
 from bench.processes import resident_mb
 from bench.run import Run
 from bench.systems.cluster import Settings
@@ -49,9 +49,7 @@ def write(cluster: Raftpi, client_count: int, write_count: int) -> tuple[loop.Ou
     run = Run(cluster, SYNC_S, 0)
     clients = run.writers(client_count)
 
-    def put(client: RaftpiClient) -> object:
-        return client.put(b"%08d" % next(_numbers) + VALUE[8:])
-
+    put = methodcaller("put")
     outcome = run.with_costs(lambda: loop.closed_loop(clients, put, count=write_count))
     cluster.disconnect()
     return outcome, run

@@ -16,7 +16,9 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Any
 
-VALUE = b"v" * 100
+from bench.values import is_value, new_value
+
+VALUE_BYTES = 100
 CONCURRENT_COUNT = 100
 LIST_COUNT, IMPORT_COUNT = 10_000, 200_000
 LISTED, IMPORTED = "listed/", "imported/"
@@ -43,7 +45,7 @@ async def client(endpoints: str, key: str) -> Operations:
             pass
 
     return {
-        "put": lambda: own.put("key", VALUE),
+        "put": lambda: own.put("key", new_value(VALUE_BYTES)),
         "get": lambda: own.get("key").value,
         "lock": lock,
         "list": lambda: [(entry.key, entry.value) for entry in own.list(LISTED)],
@@ -61,7 +63,7 @@ async def async_client(endpoints: str, key: str) -> Operations:
     async def list_keys() -> list[object]:
         return [(entry.key, entry.value) for entry in await own.list(LISTED)]
 
-    return {"put": lambda: own.put("key", VALUE), "get": get, "list": list_keys}
+    return {"put": lambda: own.put("key", new_value(VALUE_BYTES)), "get": get, "list": list_keys}
 
 
 async def pyetcd(endpoint: str) -> Operations:
@@ -79,7 +81,7 @@ async def pyetcd(endpoint: str) -> Operations:
             own.transaction([], [own.transactions.put(*pair) for pair in batch], [])
 
     return {
-        "put": lambda: own.put("key", VALUE),
+        "put": lambda: own.put("key", new_value(VALUE_BYTES)),
         "get": lambda: own.get("key")[0],
         "lock": lock,
         "list": lambda: [(meta.key, value) for value, meta in own.get_prefix(LISTED)],
@@ -101,7 +103,7 @@ async def aetcd(endpoint: str) -> Operations:
     async def list_keys() -> list[object]:
         return [(entry.key, entry.value) for entry in await own.get_prefix(LISTED.encode())]
 
-    return {"put": lambda: own.put(b"key", VALUE), "get": get, "list": list_keys}
+    return {"put": lambda: own.put(b"key", new_value(VALUE_BYTES)), "get": get, "list": list_keys}
 
 
 async def etcd_client_py(endpoint: str) -> Operations:
@@ -117,7 +119,7 @@ async def etcd_client_py(endpoint: str) -> Operations:
         return [(bytes(key), bytes(value)) for key, value in await own.get_prefix(LISTED.encode())]
 
     return {
-        "put": lambda: own.put(b"key", VALUE),
+        "put": lambda: own.put(b"key", new_value(VALUE_BYTES)),
         "get": get,
         "list": list_keys,
         "keep open": lambda: connection,
@@ -139,7 +141,7 @@ async def median_ms(library: str, name: str, seconds: float, *where: str) -> flo
         if inspect.isawaitable(result):
             result = await result
         took_s = time.perf_counter() - began_s
-        assert name != "get" or result == VALUE
+        assert name != "get" or is_value(result, VALUE_BYTES)
         assert name != "list" or len(result) == LIST_COUNT
         return took_s
 

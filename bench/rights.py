@@ -17,6 +17,7 @@ from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from pathlib import Path
 
+from bench.values import new_value
 from raftpi.client import Client
 from raftpi.web.access_control import REQUESTS_PER_S
 from raftpi.web.tokens import ADMIN, LIMITED, add_token
@@ -25,7 +26,7 @@ from tests.support.waiting import wait_until
 
 LIMIT_RATIO = 1.03
 PUT_COUNT = 50
-VALUE = b"v" * 256
+VALUE_BYTES = 256
 # What is shown, and the name of the key.
 KEYS = {"ordinary": "bob", "rights": "attic", "admin": "anna"}
 READ, WRITE = ["set-points/"], ["alarms/", "sensors/cellar/", "sensors/attic/"]
@@ -45,7 +46,7 @@ def medians_us(cluster: GuardedCluster, round_count: int) -> dict[str, float]:
             for kind, client in clients:
                 for number in range(PUT_COUNT):
                     began_s = time.perf_counter()
-                    client.put(f"sensors/attic/{number}", VALUE)
+                    client.put(f"sensors/attic/{number}", new_value(VALUE_BYTES))
                     times_us[kind].append((time.perf_counter() - began_s) * 1e6)
     return {kind: statistics.median(found[PUT_COUNT:]) for kind, found in times_us.items()}
 
@@ -82,7 +83,9 @@ def http_medians_us(cluster: GuardedCluster, round_count: int) -> dict[str, floa
                 for role in roles:
                     headers = {"Authorization": f"Bearer {tokens[role]}"}
                     began_s = time.perf_counter()
-                    connection.request("PUT", f"/v1/kv/sensors/attic/{number}", VALUE, headers)
+                    connection.request(
+                        "PUT", f"/v1/kv/sensors/attic/{number}", new_value(VALUE_BYTES), headers
+                    )
                     response = connection.getresponse()
                     body = response.read()
                     times_us[role].append((time.perf_counter() - began_s) * 1e6)

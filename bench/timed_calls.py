@@ -4,6 +4,7 @@ For each line `SECONDS OPERATION` of its input, it repeats the operation for tha
 the median in ms. It uses only what the libraries of earlier releases have too.
 """
 
+import os
 import statistics
 import sys
 import time
@@ -20,6 +21,11 @@ UPDATE, DELETION = "update of a lasting key", "deletion of 50,000 keys"
 DELETED_COUNT, BATCH_COUNT = 50_000, 1000
 
 
+def _new_value() -> bytes:
+    # The history skips an unchanged value. An earlier release's tree has no bench/values.py.
+    return os.urandom(len(VALUE))
+
+
 def median_ms(operation: Callable[[], object], duration_s: float) -> float:
     operation()  # opens connections and sessions
     end_s = time.perf_counter() + duration_s
@@ -32,7 +38,7 @@ def median_ms(operation: Callable[[], object], duration_s: float) -> float:
 
 
 def put_ms(client: Client, duration_s: float) -> float:
-    return median_ms(lambda: client.put(KEY, VALUE), duration_s)
+    return median_ms(lambda: client.put(KEY, _new_value()), duration_s)
 
 
 def get_ms(client: Client, duration_s: float) -> float:
@@ -43,7 +49,7 @@ def change_ms(client: Client, duration_s: float) -> float:
     """Return the time from the start of a put until a watch has its event."""
 
     def change() -> None:
-        revision = client.put(KEY, VALUE)
+        revision = client.put(KEY, _new_value())
         next(event for event in watch if event.changes and event.revision == revision)
 
     with client.watch(KEY) as watch:
@@ -56,13 +62,13 @@ def watch_start_ms(client: Client, duration_s: float) -> float:
     def start() -> None:
         with client.watch(KEY, after=0) as watch:
             first = next(event for event in watch if event.is_reset)
-        assert [change.value for change in first.changes] == [VALUE]
+        assert [len(change.value) for change in first.changes] == [len(VALUE)]
 
     return median_ms(start, duration_s)
 
 
 def update_ms(client: Client, duration_s: float) -> float:
-    return median_ms(lambda: client.update(KEY, lambda _: VALUE), duration_s)
+    return median_ms(lambda: client.update(KEY, lambda _: _new_value()), duration_s)
 
 
 def fill(client: Client, prefix: str, count: int) -> None:

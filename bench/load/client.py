@@ -7,7 +7,7 @@ from typing import Any
 from bench.load.connection import Connection, Failed
 
 KEY_PREFIX, KEY_COUNT = b"key/", 1000
-VALUE = b"v" * 256
+VALUE_BYTES = 256
 # Each lease has its own lock, because a row that an election interrupts may leave its lock held.
 LOCK_NAME = b"lock%x"
 # Longer than any run, so that a lease needs no renewal.
@@ -41,8 +41,11 @@ class Client(ABC):
         return self._key
 
     @abstractmethod
-    def put(self, value: bytes = VALUE) -> Operation:
-        """Write to the next key. The request must fit into one frame of HTTP/2, 16 KiB."""
+    def put(self, value: bytes = b"") -> Operation:
+        """Write to the next key, by default a new value.
+
+        The request must fit into one frame of HTTP/2, 16 KiB.
+        """
 
     @abstractmethod
     def get(self) -> Operation:
@@ -62,7 +65,7 @@ class Client(ABC):
 
     @abstractmethod
     def count_events(self, reply: Any) -> int:
-        """Return how many keys were set to VALUE according to this reply. Raises Failed."""
+        """Return how many keys were written according to this reply. Raises Failed."""
 
 
 def check(is_right: object, reply: object) -> None:

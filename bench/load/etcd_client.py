@@ -1,7 +1,16 @@
 """The requests of etcd's client. The field numbers are those of api/etcdserverpb/rpc.proto."""
 
-from bench.load.client import KEY_PREFIX, LEASE_TTL_S, LOCK_NAME, VALUE, Client, Operation, check
+from bench.load.client import (
+    KEY_PREFIX,
+    LEASE_TTL_S,
+    LOCK_NAME,
+    VALUE_BYTES,
+    Client,
+    Operation,
+    check,
+)
 from bench.load.grpc import Call, field, fields
+from bench.values import is_value, new_value
 
 _KV = b"/etcdserverpb.KV/"
 
@@ -11,14 +20,20 @@ def _range(prefix: bytes) -> bytes:
     return field(1, prefix) + field(2, prefix[:-1] + b"0")
 
 
+def _has_value(pair: bytes) -> bool:
+    """Return whether a message `KeyValue` has a value of the load."""
+    return [is_value(one, VALUE_BYTES) for one in fields(pair)[5]] == [True]
+
+
 class EtcdClient(Client):
-    def put(self, value: bytes = VALUE) -> Operation:
+    def put(self, value: bytes = b"") -> Operation:
+        value = value or new_value(VALUE_BYTES)
         reply = yield Call(_KV + b"Put", field(1, self._next_key()) + field(2, value))
         check(fields(reply)[1], reply)
 
     def get(self) -> Operation:
         reply = yield Call(_KV + b"Range", field(1, self._key))
-        check([fields(pair)[5] for pair in fields(reply)[2]] == [[VALUE]], reply)
+        check([_has_value(pair) for pair in fields(reply)[2]] == [True], reply)
 
     def grant_lease(self) -> Operation:
         reply = yield Call(b"/etcdserverpb.Lease/LeaseGrant", field(1, LEASE_TTL_S))
@@ -48,5 +63,5 @@ class EtcdClient(Client):
 
     def count_events(self, reply: bytes | None) -> int:
         events = fields(reply)[11]
-        check(events and all(VALUE in event for event in events), reply)
+        check(events and all(_has_value(fields(event)[2][0]) for event in events), reply)
         return len(events)
