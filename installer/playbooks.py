@@ -108,7 +108,9 @@ class Ansible:
 
     def _run_with_log(self, words: list[str], environment: Mapping[str, str]) -> dict[str, Any]:
         """Return the `report`, `recap` and `left` of the callback, as far as there are any."""
-        plugins = {"ANSIBLE_CALLBACK_PLUGINS": str(paths.INSTALLER / "callback_plugins")}
+        # probe.yml is not beside the second folder.
+        folders = [str(one / "callback_plugins") for one in (paths.INSTALLER, paths.PLAYBOOKS)]
+        plugins = {"ANSIBLE_CALLBACK_PLUGINS": os.pathsep.join(folders)}
         # On standard input, the password is in no file, and no other process sees it.
         asks = ["--become-password-file", "-"] if self.sudo_password else []
         paths.LOG.touch(0o600)
@@ -191,7 +193,7 @@ def _naming_the_task(directory: Path) -> Iterator[None]:
 def progress_line(before: str, now: str, done: str) -> str:
     """Name the task that has run since `before`, or else the last one that has worked on a board.
 
-    `before` and `now` have the number of a task, a space and its name.
+    `before` and `now` have the number of a task, a space, and its name with its place in the run.
     """
     if now and now == before:
         return f"Now: {now.partition(' ')[2]}"

@@ -4,9 +4,11 @@ The usual output goes to a file meanwhile. With RAFTPI_ONLY_FAILURES, it prints 
 RAFTPI_DIFFS, it appends the results of --diff to that file, as lines of JSON. In the directory
 RAFTPI_RESULTS it leaves the files `report`, `recap` and `left`, and of the tasks that work on
 boards, `task` (the current one, after its number) and `done` (the last one that was not skipped).
+
+A step is a play. A task that may take minutes has the variable DONE_TEXT, with the words that
+follow the name of a board when the task has changed it.
 """
 
-import gc
 import json
 import os
 import shlex
@@ -15,15 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase  # type: ignore[import-not-found]
-from ansible.plugins.loader import filter_loader, test_loader  # type: ignore[import-not-found]
 
-# Tasks that may take minutes on a Pi Zero, by the beginning of their names, and their results.
-LONG_TASKS = {
-    "Finish the work of an interrupted dpkg": "has finished the work of an interrupted dpkg",
-    "Install missing packages": "has the packages",
-    "Unpack and compile": "has the program",
-    "Wait until the board has received": "has the data",
-}
+DONE_TEXT = "raftpi_done_text"
 FAILURE_FIELDS = ("msg", "cmd", "stdout", "stderr", "module_stdout", "module_stderr", "censored")
 CHECKS = ("ansible.builtin.assert", "ansible.builtin.fail")
 # These do nothing on a board.
@@ -41,23 +36,31 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
 
     def __init__(self) -> None:
         super().__init__()
+        self._play_ids: list[str] = []
         self._play: Any = None
+        self._batch_number = 0
+        self._step = ""
+        self._board = ""
         self._printed: set[str] = set()
         self._task_count = 0
         self._full_hosts: set[str] = set()
 
+    def v2_playbook_on_start(self, playbook: Any) -> None:
+        # They include those of imported playbooks.
+        self._play_ids = [play._uuid for play in playbook.get_plays()]
+
     def v2_playbook_on_play_start(self, play: Any) -> None:
-        self._play = play
-        # Ansible forks for each task and board. Each child would load all filters again, and its
-        # garbage collector would copy the memory of the parent.
-        if play.roles:
-            filter_loader.get("default")
-            test_loader.get("defined")
-        gc.freeze()
+        # With `serial`, Ansible starts a copy of the play for each batch of boards.
+        step = f"{self._play_ids.index(play._uuid) + 1} of {len(self._play_ids)}"
+        self._batch_number = self._batch_number + 1 if step == self._step else 1
+        self._play, self._step, self._board = play, step, ""
+        if play.serial == [1]:
+            hosts = play.get_variable_manager().get_vars(play=play)["ansible_play_hosts_all"]
+            self._board = f"board {self._batch_number} of {len(hosts)}"
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
         self._task_count += 1
-        _leave("task", f"{self._task_count} {_name(task)}" if _works_on_board(task) else "")
+        _leave("task", f"{self._task_count} {self._placed(task)}" if _works_on_board(task) else "")
 
     def v2_playbook_on_handler_task_start(self, task: Any) -> None:
         self.v2_playbook_on_task_start(task, False)
@@ -74,17 +77,16 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if left := result.result.get("ansible_facts", {}).get("raftpi_unsafe_lines"):
             _leave("left", json.dumps(left))
         if _works_on_board(result.task):
-            _leave("done", _name(result.task))
+            _leave("done", self._placed(result.task))
         # Not at the start of the play, because all its tasks may be skipped.
-        self._progress(f"- {self._play.name}")
-        done = [text for name, text in LONG_TASKS.items() if result.task.name.startswith(name)]
+        self._progress(f"- Step {self._step}: {self._play.name}")
+        if self._board:
+            self._progress(f"    {result.host.name} ({self._place()})")
         if result.task.action == "ansible.builtin.debug":
             for one in result.result.get("results", [result.result]):
                 self._progress(_indented(one.get("msg", "")))
-        elif result.is_changed() and done:
-            self._progress(f"    {result.host.name} {done[0]}")
-        elif result.is_changed() and self._play.serial:
-            self._progress(f"    {result.host.name}")
+        elif result.is_changed() and DONE_TEXT in result.task.vars:
+            self._progress(f"    {result.host.name} {result.task.vars[DONE_TEXT]}")
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         if ignore_errors:
@@ -115,6 +117,12 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
                 for diff in diffs if isinstance(diffs, list) else [diffs]:
                     print(json.dumps(diff | {"host": result.host.name}, default=str), file=file)
 
+    def _place(self) -> str:
+        return ", ".join(filter(None, [f"step {self._step}", self._board]))
+
+    def _placed(self, task: Any) -> str:
+        return f"{_name(task)} ({self._place()})"
+
     def _progress(self, text: str) -> None:
         if not os.environ.get("RAFTPI_ONLY_FAILURES"):
             self._print(text)
@@ -127,7 +135,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
 
 
 def _name(task: Any) -> str:
-    return str(task.name).partition(" (FAILED")[0]
+    # A task that is repeated explains Ansible's lines about that in parentheses.
+    return str(task.name).partition(" (")[0] if task.until else str(task.name)
 
 
 def _works_on_board(task: Any) -> bool:

@@ -30,13 +30,14 @@ def command(name, text, **more):
 
 @pytest.fixture
 def play(ansible, tmp_path):  # noqa: F811
-    def run(*tasks):
+    def run(*tasks, before=(), after=()):
         """Run tasks of the role for two hosts. Return what is shown, and the last task done."""
         role = tmp_path / "roles/raftpi/tasks"
         role.mkdir(parents=True)
         (role / "main.yml").write_text(json.dumps(tasks))
         plays = [{"name": "Play", "hosts": "all", "gather_facts": False, "roles": ["raftpi"]}]
-        (tmp_path / "play.yml").write_text(json.dumps(plays))
+        (tmp_path / "site.yml").write_text(json.dumps([*plays, *after]))
+        (tmp_path / "play.yml").write_text(json.dumps([*before, {"import_playbook": "site.yml"}]))
         environment = {
             "HOME": str(tmp_path),
             "LC_ALL": "C.UTF-8",
@@ -68,9 +69,9 @@ def test_a_repair_and_a_refusal_are_no_failures_of_the_first_board(play):
         {"name": "Fail if", "ansible.builtin.assert": {"that": "true"}},
         {"name": "Check", "ansible.builtin.fail": {"msg": "pi3 is wrong"}, "run_once": True},
     )
-    assert shown.endswith("- Play\nSTOPPED:\n    pi3 is wrong\n")
+    assert shown.endswith("- Step 1 of 1: Play\nSTOPPED:\n    pi3 is wrong\n")
     assert "FAILED" not in shown
-    assert done == "Repair"
+    assert done == "Repair (step 1 of 1)"
 
 
 @pytest.mark.slow
@@ -88,3 +89,36 @@ def test_a_full_card_is_told_from_other_failures(play, tmp_path):
     shown, _ = play(command("Look", "true"), command("Write", f"echo {reason}; exit 1"))
     assert "FAILED on pi3: Write\n" in shown
     assert json.loads((tmp_path / "recap").read_text())["full"] == ["pi3"]
+
+
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
+def test_steps_and_boards_are_counted_from_the_playbook(play):
+    def step(name, *tasks, **more):
+        return {"name": name, "hosts": "all", "gather_facts": False, "tasks": tasks, **more}
+
+    only_pi3 = {"when": "inventory_hostname == 'pi3'"}
+    shown, done = play(
+        command("Unpack", "true", vars={"raftpi_done_text": "has the program"}, **only_pi3),
+        before=[step("First", command("Look", "true"))],
+        after=[
+            step("Skipped", command("Vote", "true", when=False)),
+            step("Restart", command("Wait (not yet)", "true", until="true", **only_pi3), serial=1),
+        ],
+    )
+    assert shown[shown.index("- Step") :].splitlines() == [
+        "- Step 1 of 4: First",
+        "- Step 2 of 4: Play",
+        "    pi3 has the program",
+        "- Step 4 of 4: Restart",
+        "    pi3 (step 4 of 4, board 2 of 2)",
+    ]
+    assert done == "Wait (step 4 of 4, board 2 of 2)"
+
+
+@pytest.mark.slow
+@pytest.mark.limit_s(600)
+def test_plain_ansible_preloads_the_filters(ansible):  # noqa: F811
+    done = ansible("ansible-playbook", "-vvvv", "describe-access.yml")
+    assert "Loading callback plugin raftpi_preload" in done.stdout
+    assert "Callback dispatch" not in done.stderr

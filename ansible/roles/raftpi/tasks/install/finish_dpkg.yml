@@ -11,6 +11,8 @@
     repair || { apt-get update; dpkg --force-confdef --force-confold --configure --pending; repair; }
   # Names in the internet may take longer than those of the boards.
   environment: { DEBIAN_FRONTEND: noninteractive, RES_OPTIONS: "" }
+  vars:
+    raftpi_done_text: has finished the work of an interrupted dpkg
   register: raftpi_dpkg_result
   changed_when: raftpi_dpkg_result.rc == 0
   # raftpi may not need the package that is broken.

@@ -29,6 +29,8 @@
     lock_timeout: 900
   # Names in the internet may take longer than those of the boards.
   environment: { RES_OPTIONS: "" }
+  vars:
+    raftpi_done_text: has the packages
   when: raftpi_survey.missing_packages | length > 0
 
 - name: Protect the packages from apt autoremove
@@ -76,6 +78,8 @@
       ansible.builtin.script:
         cmd: unpack_release.py {{ raftpi_release_directory }}.whl {{ raftpi_release_directory }}
         executable: /usr/bin/python3 -I
+      vars:
+        raftpi_done_text: has the program
       changed_when: true
       throttle: 1
 

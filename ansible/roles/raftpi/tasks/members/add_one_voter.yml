@@ -9,6 +9,8 @@
 
 - name: Wait until the board has received all data and has a vote (FAILED - RETRYING means not yet)
   ansible.builtin.command: /usr/local/bin/raftpi rejoin --config /etc/raftpi/raftpi.toml --force --start --timeout 60
+  vars:
+    raftpi_done_text: has the data
   register: raftpi_rejoin_result
   changed_when: true
   # 3 and 4: it needs more time, or there is no leader at the moment.
