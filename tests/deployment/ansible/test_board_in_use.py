@@ -90,13 +90,34 @@ def test_no_file_of_the_owner_is_imported(ansible, tmp_path):
     for name in ("datetime", "json", "struct"):
         (tmp_path / f"{name}.py").write_text(f"raise SystemExit('my own {name}.py')")
     read = yaml.safe_load((ROLE / "tasks/survey/read_card.yml").read_text())
-    (tmp_path / "files").symlink_to(ROLE / "files")
+    for name in ("files", "action_plugins"):
+        (tmp_path / name).symlink_to(ROLE / name)
     show = {"debug": {"msg": "card with {{ (raftpi_card_run.stdout | from_json).keys() | list }}"}}
-    assert "my own datetime.py" in play(ansible, tmp_path, read)[1]
+    assert "my own datetime.py" in play(ansible, tmp_path, [{"ping": {}}])[1]
     environment = yaml.safe_load((PLAYBOOKS / "site.yml").read_text())[0]["environment"]
-    code, printed = play(ansible, tmp_path, [*read, show], environment)
+    code, printed = play(ansible, tmp_path, [{"ping": {}}, *read, show], environment)
     assert code == 0, printed
     assert "card with ['id', 'name'" in printed
+
+
+@pytest.mark.slow
+def test_a_command_without_a_module_has_its_own_input_environment_and_output(ansible, tmp_path):
+    (tmp_path / "action_plugins").symlink_to(ROLE / "action_plugins")
+    shell = tmp_path / "sh"
+    shell.write_text('#!/bin/sh\necho Welcome\necho "$@" >> "$0.log"\nexec /bin/sh "$@"\n')
+    shell.chmod(0o755)
+    text = "a 'secret' $word `id` \\n %s ä\n" * 5000 + "end"
+    words = {"cmd": 'cat > copy; echo "$WORD"; echo wrong >&2; exit 3 # a comment', "stdin": text}
+    tasks = [
+        {"raftpi_shell": words, "register": "done", "ignore_errors": True},
+        {"raftpi_shell": {"cmd": "rm copy"}, "check_mode": True},
+        {"debug": {"msg": "{{ done.stdout }}|{{ done.stderr }}|{{ done.rc }}|{{ done.failed }}"}},
+    ]
+    given = {"ansible_shell_executable": str(shell)}
+    _, printed = play(ansible, tmp_path, tasks, {"WORD": "two words"}, **given)
+    assert "msg: two words|wrong|3|True" in printed
+    assert (tmp_path / "copy").read_text() == text
+    assert "secret" not in printed + (tmp_path / "sh.log").read_text()
 
 
 @pytest.mark.slow
@@ -114,10 +135,10 @@ def test_only_the_tasks_of_the_owner_run_without_isolation(ansible, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("tasks", ["check/card_ids", "survey/read_card"])
 def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
-    python = tmp_path / "python"
-    python.write_text("#!/bin/sh\ncat >/dev/null\necho 'Input/output error' >&2\nexit 1\n")
-    python.chmod(0o755)
-    boards = {"ansible_python_interpreter": str(python)}
+    shell = tmp_path / "sh"
+    shell.write_text("#!/bin/sh\ncat >/dev/null\necho 'Input/output error' >&2\nexit 1\n")
+    shell.chmod(0o755)
+    boards = {"ansible_shell_executable": str(shell)}
     printed = run_tasks(ansible, tmp_path, tasks, **boards)
     assert "msg: continues" not in printed
     is_compared = tasks == "check/card_ids"

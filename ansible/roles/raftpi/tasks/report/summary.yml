@@ -1,6 +1,6 @@
 ---
 - name: Get the status of the cluster
-  ansible.builtin.command: "{{ raftpi_status_command }}"
+  raftpi_shell: { cmd: "{{ raftpi_status_command }}" }
   register: raftpi_last_status
   check_mode: false
   changed_when: false
@@ -14,7 +14,7 @@
     raftpi_status: "{{ raftpi_initial_status if raftpi_last_status is skipped else raftpi_last_status }}"
 
 - name: Get the state of the LED service
-  ansible.builtin.command: systemctl show --property ActiveState,NRestarts raftpi-led # noqa: command-instead-of-module
+  raftpi_shell: { cmd: "systemctl show --property ActiveState,NRestarts raftpi-led" }
   register: raftpi_lamp_state
   changed_when: false
   check_mode: false

@@ -9,14 +9,14 @@
       if raftpi_needs_others else '' }}
   block:
     - name: Find out whether the daemon runs
-      ansible.builtin.command: systemctl show --property ActiveState --value raftpi # noqa: command-instead-of-module
+      raftpi_shell: { cmd: systemctl show --property ActiveState --value raftpi }
       register: raftpi_daemon_state
       changed_when: false
       check_mode: false
       when: raftpi_needs_others
 
     - name: Wait until the others can do without this board (FAILED - RETRYING means not yet)
-      ansible.builtin.command: "{{ raftpi_status_command }}"
+      raftpi_shell: { cmd: "{{ raftpi_status_command }}" }
       register: raftpi_status_before
       changed_when: false
       failed_when: false

@@ -20,7 +20,7 @@
       when: raftpi_has_new_identity and not ansible_check_mode
 
     - name: Wait until the board has caught up (FAILED - RETRYING means not yet)
-      ansible.builtin.command: "{{ raftpi_status_command }}"
+      raftpi_shell: { cmd: "{{ raftpi_status_command }}" }
       register: raftpi_status
       changed_when: false
       failed_when: false

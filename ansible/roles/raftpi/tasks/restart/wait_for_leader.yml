@@ -1,6 +1,6 @@
 ---
 - name: Wait until the board follows a leader (FAILED - RETRYING means not yet)
-  ansible.builtin.command: "{{ raftpi_status_command }}"
+  raftpi_shell: { cmd: "{{ raftpi_status_command }}" }
   register: raftpi_status
   changed_when: false
   failed_when: false

@@ -1,8 +1,8 @@
 ---
 # On standard input, because a board that is to be removed may have no room for a script.
 - name: Read what the SD card says that it is
-  ansible.builtin.command:
-    argv: [/usr/bin/python3, -I, "-"]
+  raftpi_shell:
+    cmd: /usr/bin/python3 -I -
     stdin: "{{ lookup('ansible.builtin.file', 'card.py') }}"
   register: raftpi_card_run
   changed_when: false
