@@ -79,7 +79,7 @@ raftpi:
     # Files do not move, so mosquitto needs `persistence false`, or old messages return. It then
     # forgets its messages at each move. That page has the tasks for own.yml.
     # raftpi_one_board:
-    #   mosquitto: {address: 192.168.1.50}
+    #   mosquitto: {local_files: false, address: 192.168.1.50}
     # raftpi_own_tasks: own.yml
 
     # Users on the boards who may run `raftpi` without their own key. Their accounts must exist.

@@ -29,8 +29,8 @@ SERVICES = ["heater", "mosquitto", "name-server"]
 CHECK = "mosquitto_pub -u check -P choose-a-third -t check -n"
 FILES = {
     "entries.toml": f"""
-        heater = {{}}
-        mosquitto = {{address = "{address(50)}", check = "{CHECK}"}}
+        heater = {{local_files = false}}
+        mosquitto = {{local_files = false, address = "{address(50)}", check = "{CHECK}"}}
         photo-backup = {{calendar = "03:00"}}
         name-server = {{unit = false, address = "{address(53)}"}}
         """,

@@ -24,8 +24,8 @@ from tests.support.waiting import wait_until
 
 ADDRESS = address(50)
 SETTINGS = {
-    "plain": "{}",
-    "stop-2": "{stop_s = 2}",
+    "plain": "{local_files = false}",
+    "stop-2": "{local_files = false, stop_s = 2}",
     "address": f'{{unit = false, address = "{ADDRESS}"}}',
 }
 # The file exists while the unit runs, and differs from run to run.

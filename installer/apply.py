@@ -134,6 +134,7 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     token_steps = first_token.steps(states)
     steps += [*plan.steps(states), *token_steps, *votes]
     dropped = entries.dropped(states)
+    entries.check_local_files(states)
     steps += [
         f"Stop and disable {name} on all boards: {entries.VARIABLE} no longer has it."
         for name in dropped

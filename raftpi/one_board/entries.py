@@ -18,8 +18,8 @@ NEEDED_EVERYWHERE = re.compile(
 )
 OTHER_UNIT_TYPES = (".socket", ".timer", ".path", ".target", ".mount")
 LONGEST_TIME_S = 3600
-# The setting by which the owner accepts that each board has its own files. Only `apply` needs it,
-# so it is no part of an Entry, and reaches neither the installed file nor the units' checksum.
+# The owner's answer to whether a service keeps state in files. Only `apply` needs it, so it is no
+# part of an Entry, and reaches neither the installed file nor the units' checksum.
 LOCAL_FILES = "local_files"
 
 
@@ -46,6 +46,11 @@ class Entry(NamedTuple):
         kind = "job" if self.calendar else "service"
         return f"the {kind} {self.name!r}"
 
+    @property
+    def is_service_with_unit(self) -> bool:
+        """Whether it is neither a job nor an address alone."""
+        return bool(self.unit) and not self.calendar
+
     def is_for(self, board: str) -> bool:
         """Return whether the member with this name may have the entry."""
         return not self.boards or board in self.boards
@@ -70,7 +75,8 @@ def parse_entries(document: object) -> list[Entry]:
     """Return the entries, from their settings by name. Raises ConfigurationError."""
     if not isinstance(document, Mapping):
         raise ConfigurationError(
-            "write each service or job as a name with its settings, like heater: {}"
+            "write each service or job as a name with its settings, like "
+            "heater: {local_files: false}"
         )
     entries: list[Entry] = []
     for name, settings in document.items():
@@ -147,7 +153,7 @@ def _entry(name: str, settings: object) -> Entry:
         raise ValueError("without a unit it needs an address, and has no calendar or times")
     if entry.calendar and values.keys() & {"address", "check", "start_s"}:
         raise ValueError("with a calendar it is a job, which has no address, check or start_s")
-    if has_local_files and (entry.calendar or not entry.unit):
+    if has_local_files and not entry.is_service_with_unit:
         raise ValueError(f"only a service with a unit has {LOCAL_FILES}")
     if entry.prefer is not None:
         if entry.calendar:

@@ -27,7 +27,6 @@ from raftpi.one_board.entries import (
 )
 from raftpi.one_board.install import hazards, installation, marks
 from raftpi.one_board.install.installation import Change, Kind
-from raftpi.one_board.install.marks import Mark
 from raftpi.one_board.install.warnings import entry_warnings, unusable_unit_warnings
 from raftpi.one_board.systemd import unit_files
 from raftpi.system.durable_file import replace_file, sync_directory
@@ -43,7 +42,7 @@ def apply(arguments: Namespace) -> int:
     need_root()
     source = Path(arguments.file or INSTALLED)
     config = load_config(DEFAULT_PATH)
-    entries, content, with_local_files = _read(source)
+    entries, content, answers = _read(source)
     installation.check_entries(entries, config)
     if (dropped := installation.dropped_names(entries)) and not arguments.drop:
         raise Refused(
@@ -54,7 +53,7 @@ def apply(arguments: Namespace) -> int:
         installation.reload_new_units(entries)
     tolerated = hazards.tolerated(entries, _installed_entries(), config)
     if not arguments.allow_unsafe:
-        _refuse(hazards.find(entries, with_local_files, config), tolerated, arguments.until)
+        _refuse(hazards.find(entries, answers, config), tolerated, arguments.until)
     board = config.me.name
     timing_name = config.cluster.timing_name
     notes = installation.schedule_notes(entries, board)
@@ -62,7 +61,7 @@ def apply(arguments: Namespace) -> int:
     steps = [
         installation.drop_changes(entries),
         installation.guard_changes(entries, board, timing_name),
-        installation.local_files_changes(entries, with_local_files),
+        installation.local_files_changes(entries, answers),
         _file_changes(content if entries else None),
     ]
     if arguments.until != "guards":
@@ -79,23 +78,31 @@ def apply(arguments: Namespace) -> int:
         if arguments.until != "guards":
             installation.accept_new_units(entries)
         _sync_names()
-    warnings = entry_warnings(entries)
-    if not arguments.dry_run:
-        warnings += _delete_last_runs(dropped_jobs)
+    drop_warnings = [] if arguments.dry_run else list(_delete_last_runs(dropped_jobs))
+    warnings = entry_warnings(entries) + drop_warnings
     if arguments.until != "guards":  # the programs are installed after the guards
         warnings += unusable_unit_warnings(entries, board)
     # Only now has systemd read all edited units.
-    found = hazards.find(entries, with_local_files, config)
+    found = hazards.find(entries, answers, config)
     if arguments.json:
-        report = {"changes": changes, "warnings": warnings, "notes": notes}
-        print_json({**report, "hazards": [one._asdict() for one in found], "tolerated": tolerated})
+        print_json(
+            {
+                "changes": changes,
+                "is_up_to_date": not changes and not installation.names_to_accept(entries),
+                "warnings": warnings,
+                "drop_warnings": drop_warnings,
+                "notes": notes,
+                "hazards": [one._asdict() for one in found],
+                "tolerated": tolerated,
+            }
+        )
     else:
         for note in notes:
             print_note(note)
         for warning in warnings:
             print_note(f"warning: {warning}")
         if found:
-            print_note("\n    ".join(["Left to do:", *(one.text for one in found)]))
+            print_note("\n    ".join(["Left to do:", *hazards.lines(found)]))
     return 0
 
 
@@ -115,15 +122,17 @@ def _delete_last_runs(names: Sequence[str]) -> Iterator[str]:
             )
 
 
-def _read(source: Path) -> tuple[list[Entry], bytes, set[str]]:
-    """Return the entries, the content to install, and the names of those with local files."""
+def _read(source: Path) -> tuple[list[Entry], bytes, dict[str, bool]]:
+    """Return the entries, the content to install, and the settings `local_files` by name."""
     document = read_document(source)
     entries = parse_entries(document)
-    given = local_files_by_name(document)
-    content = entries_text(entries).encode() if given else source.read_bytes()
+    answers = local_files_by_name(document)
+    content = entries_text(entries).encode() if answers else source.read_bytes()
     if source.resolve() == INSTALLED.resolve():
-        given = {one.name: marks.has_mark(one.name, Mark.LOCAL_FILES) for one in entries} | given
-    return entries, content, {name for name in given if given[name]}
+        for entry in entries:
+            if (stored := marks.local_files(entry.name)) is not None:
+                answers.setdefault(entry.name, stored)
+    return entries, content, answers
 
 
 def _installed_entries() -> list[Entry]:
@@ -136,12 +145,12 @@ def _installed_entries() -> list[Entry]:
 def _refuse(
     found: Sequence[hazards.Hazard], tolerated: Sequence[tuple[str, str]], until: str | None
 ) -> None:
-    texts = [
-        one.text
+    refused = [
+        one
         for one in found
         if (one.name, one.cause) not in tolerated and not (one.awaits_program and until == "guards")
     ]
-    if texts:
+    if texts := hazards.lines(refused):
         raise Refused("\n    ".join(["nothing was changed, because this is not safe:", *texts]))
 
 

@@ -1,7 +1,7 @@
 """Make the units of this board match its entries. Each step can be repeated after a power cut."""
 
 import subprocess
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum
 from functools import partial
@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from raftpi.config.file import Config
 from raftpi.errors import ConfigurationError, UsageError
-from raftpi.one_board.entries import Entry, check_boards
+from raftpi.one_board.entries import LOCAL_FILES, Entry, check_boards
 from raftpi.one_board.install import dependents, edits, marks, quadlets
 from raftpi.one_board.install.marks import Mark
 from raftpi.one_board.jobs import calendar
@@ -136,14 +136,14 @@ def guard_changes(entries: Sequence[Entry], board: str, timing_name: str) -> Ite
         yield Change(Kind.UPDATE, text, partial(systemctl, "daemon-reload"))
 
 
-def local_files_changes(entries: Sequence[Entry], names: Collection[str]) -> Iterator[Change]:
-    """Yield what notes that the entries with these `names`, and no others, may keep files."""
+def local_files_changes(entries: Sequence[Entry], answers: Mapping[str, bool]) -> Iterator[Change]:
+    """Yield what stores the setting `local_files` of each service. `answers` has it by name."""
     for entry in entries:
-        is_set = entry.name in names
-        if marks.has_mark(entry.name, Mark.LOCAL_FILES) != is_set:
-            text = f"note that {entry.name} may {'' if is_set else 'not '}have local files"
-            note = partial(marks.set_mark, entry.name, Mark.LOCAL_FILES, is_set=is_set)
-            yield Change(Kind.UPDATE, text, note)
+        answer = answers.get(entry.name) if entry.is_service_with_unit else None
+        if marks.local_files(entry.name) != answer:
+            value = "not set" if answer is None else str(answer).lower()
+            text = f"note that {LOCAL_FILES} of {entry.name} is {value}"
+            yield Change(Kind.UPDATE, text, partial(marks.set_local_files, entry.name, answer))
 
 
 def reload_new_units(entries: Sequence[Entry]) -> None:
@@ -152,11 +152,19 @@ def reload_new_units(entries: Sequence[Entry]) -> None:
         systemctl("daemon-reload")
 
 
+def names_to_accept(entries: Sequence[Entry]) -> list[str]:
+    """Return the entries that count as new, apart from those whose unit is still missing."""
+    return [
+        entry.name
+        for entry in entries
+        if marks.has_mark(entry.name, Mark.NEW) and not unit_state.load_failure(entry.unit)
+    ]
+
+
 def accept_new_units(entries: Sequence[Entry]) -> None:
-    """Let the entries no longer count as new, apart from those whose unit is still missing."""
-    for entry in entries:
-        if marks.has_mark(entry.name, Mark.NEW) and not unit_state.load_failure(entry.unit):
-            marks.set_mark(entry.name, Mark.NEW, is_set=False)
+    """Let the entries of `names_to_accept` no longer count as new."""
+    for name in names_to_accept(entries):
+        marks.set_mark(name, Mark.NEW, is_set=False)
 
 
 def start_changes(entries: Sequence[Entry], config: Config, *, may_move: bool) -> Iterator[Change]:

@@ -1,4 +1,4 @@
-"""Two facts about an entry on this board, which the check for hazards needs.
+"""Facts about an entry on this board, which the check for hazards needs.
 
 Each is an empty file beside the guard, where systemd reads only *.conf. The functions raise
 RaftpiError and OSError.
@@ -18,7 +18,9 @@ class Mark(StrEnum):
 
     # The guard comes before the program, so it does not show that the program was accepted.
     NEW = "raftpi-new"
+    # The setting `local_files` is true, or false. Without either mark, the owner has not set it.
     LOCAL_FILES = "raftpi-local-files"
+    NO_LOCAL_FILES = "raftpi-no-local-files"
 
 
 def has_mark(name: str, mark: Mark) -> bool:
@@ -34,6 +36,19 @@ def set_mark(name: str, mark: Mark, *, is_set: bool) -> None:
         replace_file(path, b"", mode=0o644)
     else:
         path.unlink(missing_ok=True)
+
+
+def local_files(name: str) -> bool | None:
+    """Return the setting `local_files` of the installed entry with this name, if it has it."""
+    if has_mark(name, Mark.LOCAL_FILES):
+        return True
+    return False if has_mark(name, Mark.NO_LOCAL_FILES) else None
+
+
+def set_local_files(name: str, answer: bool | None) -> None:
+    """Store what `local_files` returns from now on."""
+    set_mark(name, Mark.NO_LOCAL_FILES, is_set=answer is False)
+    set_mark(name, Mark.LOCAL_FILES, is_set=answer is True)
 
 
 def is_new(entry: Entry) -> bool:

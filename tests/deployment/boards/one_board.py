@@ -21,7 +21,9 @@ RECIPE_PAGES = (
 )
 (EXAMPLE,) = blocks(PAGE, "yaml", "raftpi_own_tasks")
 # Tests trigger the job and count its attempts. Shortly before a due time, it would get one more.
-ENTRIES = EXAMPLE + '  heater: {}\n  photo-backup: {calendar: "2199-01-01 03:00"}\n'
+ENTRIES = (
+    EXAMPLE + '  heater: {local_files: false}\n  photo-backup: {calendar: "2199-01-01 03:00"}\n'
+)
 (BROKER_TASKS,) = blocks(PAGE, "yaml", "Install the broker")
 USER, PASSWORD = "home", "choose-a-password"
 LOGIN = ("-u", USER, "-P", PASSWORD)

@@ -95,7 +95,7 @@ def spoil_the_next_start(board: Board) -> None:
 
 def add_a_service(board: Board) -> None:
     board.path("/etc/systemd/system/heater.service").write_text(HEATER)
-    board.path(f"{HOME}/one-board.toml").write_text("[heater]\n")
+    board.path(f"{HOME}/one-board.toml").write_text("[heater]\nlocal_files = false\n")
     (steps,) = blocks(GUIDE, "sh", "--until guards")
     as_anna(board, steps)
     wait_until(lambda: is_active(board, "heater"), "the service runs", 30)

@@ -41,7 +41,7 @@ pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow, pytest.mar
 
 FIRST = BOARDS[0]
 SERVICES = ("thermostat", "dnsmasq", "mosquitto")
-SETTINGS = ("check: mosquitto_pub -u", "thermostat: {}", "dnsmasq: {")
+SETTINGS = ("check: mosquitto_pub -u", "thermostat: {", "dnsmasq: {")
 RECIPES = ("mqtt/tasks.yml", "thermostat/tasks.yml", "dhcp/tasks.yml")
 TASKS = "\n".join([BROKER_TASKS, *(block("yaml", one) for one in RECIPES)])
 SET_POINT = "raftpi/home/set-point"

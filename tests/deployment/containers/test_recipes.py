@@ -70,7 +70,7 @@ class Recipe(NamedTuple):
 
 (QUADLET_TEXT,) = blocks(PAGE, "ini", "[Container]")
 (COMPOSE_TEXT,) = blocks(PAGE, "ini", "docker compose")
-(COMPOSE_STOP_S,) = re.findall(r"`stack: \{stop_s: (\d+)\}`", (ROOT / PAGE).read_text())
+(COMPOSE_STOP_S,) = re.findall(r"`stack: \{.*stop_s: (\d+)\}`", (ROOT / PAGE).read_text())
 QUADLET = Recipe("web", "/etc/containers/systemd/web.container", QUADLET_TEXT, 1, stop_s=10)
 COMPOSE = Recipe("stack", "/etc/systemd/system/stack.service", COMPOSE_TEXT, 3, int(COMPOSE_STOP_S))
 ENABLED = QUADLET._replace(
@@ -96,7 +96,8 @@ class Service:
 
     def install(self):
         self.machine.write(
-            "/entries.toml", f"[{self.recipe.name}]\nstop_s = {self.recipe.stop_s}\n"
+            "/entries.toml",
+            f"[{self.recipe.name}]\nlocal_files = false\nstop_s = {self.recipe.stop_s}\n",
         )
         self.machine.run("raftpi one-board apply /entries.toml --until guards")
         self.machine.write("/opt/stack/compose.yaml", COMPOSE_FILE)

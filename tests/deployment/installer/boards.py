@@ -36,6 +36,8 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     }
     new = {"current": "", "has_data": False, "settings": {}, "trusted": None}
     both = {
+        "entries": {},
+        "paths": {},
         "people": [],
         "removed": [],
         "rights": {"is_by_hand": False, "clients": [], "tokens": []},

@@ -20,3 +20,14 @@
     fail_msg: "raftpi_one_board must be the same for all boards, so put it below `vars`. To limit a service or job, give it `boards: [pi1, pi2]`"
     quiet: true
   any_errors_fatal: true
+
+# The services of a restore ran before, though blank boards cannot tell.
+- name: Check that new services say whether they keep files
+  ansible.builtin.assert:
+    that: raftpi_unanswered_lines == []
+    fail_msg: "{{ ['No board was changed. In raftpi_one_board:'] + raftpi_unanswered_lines }}"
+    quiet: true
+  vars:
+    raftpi_unanswered_lines: "{{ raftpi_one_board | raftpi_files_question(groups['raftpi'] | length, raftpi_surveys.values() | list) }}"
+  when: not raftpi_is_restoring
+  run_once: true

@@ -11,6 +11,10 @@
       --allow-unsafe --json
     raftpi_entry_changes: "{{ raftpi_entry_preview | raftpi_entry_changes }}"
     raftpi_entries_differ: "{{ raftpi_entry_changes != [] }}"
+    raftpi_write_entries: umask 077; cat > {{ raftpi_entries_copy }}
+    # By the last dry run. Then the other calls of `apply` would change nothing.
+    raftpi_is_up_to_date: >-
+      {{ ansible_play_hosts | raftpi_are_up_to_date(hostvars, 'raftpi_entry_review' if raftpi_own_tasks else 'raftpi_entry_preview') }}
     raftpi_missing_boards: >-
       {{ (raftpi_members | rejectattr('host', 'in', ansible_play_hosts) | list + raftpi_unlisted_members) | map(attribute='name') | list }}
   block:
@@ -19,16 +23,14 @@
       any_errors_fatal: true
       block:
         - name: Copy the services and jobs to the memory of the board
-          ansible.builtin.copy:
-            content: "# Written by Ansible\n{{ raftpi_one_board | raftpi_as_toml }}"
-            dest: "{{ raftpi_entries_copy }}"
-            mode: "0600"
+          raftpi_shell:
+            cmd: "{{ raftpi_write_entries }}"
+            stdin: "# Written by Ansible\n{{ raftpi_one_board | raftpi_as_toml }}"
           changed_when: false
           check_mode: false
-          diff: false
 
         - name: Check the services and jobs, and compare them with the board
-          ansible.builtin.command: "{{ raftpi_apply_entries }} --dry-run"
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --dry-run" }
           register: raftpi_entry_preview
           changed_when: raftpi_entries_differ
           check_mode: false
@@ -40,6 +42,7 @@
             quiet: true
           vars:
             raftpi_early_refusal: "{{ ansible_play_hosts | raftpi_entry_refusal(hostvars, 'raftpi_entry_preview', is_final=not raftpi_own_tasks) }}"
+          when: not raftpi_is_restoring
           run_once: true
 
         - name: Check that all boards get the change
@@ -60,7 +63,8 @@
           run_once: true
 
         - name: Install the guards, and stop what must not run
-          ansible.builtin.command: "{{ raftpi_apply_entries }} --until guards"
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --until guards" }
+          register: raftpi_guard_result
           changed_when: true
           when: raftpi_entries_differ
 
@@ -85,13 +89,22 @@
       ansible.builtin.import_tasks: install/sync.yml
       when: raftpi_own_tasks is truthy
 
-    # Only now do the boards have the units and files of new entries. No board may start an entry that
-    # is unsafe on another board, and the other entries must start.
+    # Your own tasks may have edited a unit, which the comparison above could not see.
+    - name: Compare the services and jobs with the board again
+      raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --dry-run" }
+      register: raftpi_entry_review
+      changed_when: false
+      when: raftpi_own_tasks is truthy and ansible_play_hosts | raftpi_are_up_to_date(hostvars, 'raftpi_entry_preview')
+
+    # Only now do the boards have the units of new entries. No board may start an entry that is unsafe
+    # on another board, and the other entries must start. A restore refuses nothing.
     - name: Refuse unsafe programs
-      when: raftpi_one_board is truthy and raftpi_own_tasks is truthy and not ansible_check_mode
+      when:
+        - raftpi_one_board is truthy and raftpi_own_tasks is truthy and not ansible_check_mode
+        - not raftpi_is_up_to_date and not raftpi_is_restoring
       block:
-        - name: Examine the units and files of the services
-          ansible.builtin.command: "{{ raftpi_apply_entries }} --until guards"
+        - name: Examine the units of the services
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --until guards" }
           register: raftpi_examination
           changed_when: raftpi_examination | raftpi_entry_changes != []
 
@@ -100,29 +113,26 @@
             raftpi_refusal: "{{ ansible_play_hosts | raftpi_entry_refusal(hostvars, 'raftpi_examination', is_final=true) }}"
 
         - name: Leave out the unsafe services and jobs
-          ansible.builtin.copy:
-            content: "# Written by Ansible\n{{ raftpi_one_board | raftpi_without_entries(raftpi_refusal.names) | raftpi_as_toml }}"
-            dest: "{{ raftpi_entries_copy }}"
-            mode: "0600"
-          diff: false
+          raftpi_shell:
+            cmd: "{{ raftpi_write_entries }}"
+            stdin: "# Written by Ansible\n{{ raftpi_one_board | raftpi_without_entries(raftpi_refusal.names) | raftpi_as_toml }}"
           when: raftpi_refusal.names != []
 
         - name: Drop the unsafe services and jobs
-          ansible.builtin.command: "{{ raftpi_apply_entries }} --until guards --drop"
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --until guards --drop" }
           changed_when: true
           when: raftpi_refusal.names != []
 
-    # Your own tasks may have edited a unit, which the comparison above could not see.
     - name: Start and restart the services
-      when: raftpi_has_entries and (raftpi_entries_differ or raftpi_own_tasks is truthy) and not ansible_check_mode
+      when: raftpi_has_entries and not raftpi_is_up_to_date and not ansible_check_mode
       block:
         - name: Start the standbys
-          ansible.builtin.command: "{{ raftpi_apply_entries }} --until standbys"
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --until standbys" }
           register: raftpi_standby_result
           changed_when: raftpi_standby_result | raftpi_entry_changes != []
 
         - name: Restart outdated holders and edited services
-          ansible.builtin.command: "{{ raftpi_apply_entries }}"
+          raftpi_shell: { cmd: "{{ raftpi_apply_entries }}" }
           register: raftpi_entry_result
           changed_when: raftpi_entry_result | raftpi_entry_changes != []
 
@@ -145,12 +155,18 @@
     # report/verdict.yml or `make boards` prints these last.
     - name: Note the unsafe services and jobs that the boards had already
       ansible.builtin.set_fact:
-        raftpi_unsafe_lines: "{{ ansible_play_hosts | raftpi_unsafe_entries(hostvars) }}"
+        raftpi_unsafe_lines: >-
+          {{ ansible_play_hosts | raftpi_unsafe_entries(hostvars) + raftpi_one_board | raftpi_files_question(raftpi_members | length) }}
       run_once: true
 
-    # A board may wait for another one to try a service. So all begin at once, however few forks Ansible has.
-    - name: Try the services
-      when: raftpi_one_board is truthy and not ansible_check_mode
+    - name: End the pauses, and wait until each service works or has failed
+      raftpi_shell: { cmd: "{{ raftpi_one_board_command }} verify" }
+      changed_when: false
+      when: raftpi_one_board is truthy and ansible_forks >= ansible_play_hosts | length
+
+    # A board may wait for another one to try a service, so all must begin at once.
+    - name: Try the services with fewer forks than boards
+      when: raftpi_one_board is truthy and not ansible_check_mode and ansible_forks < ansible_play_hosts | length
       vars:
         ansible_async_dir: /run/raftpi-verify
         # The command ends by itself. This is more than it takes with the longest start_s.
