@@ -1,6 +1,7 @@
 ---
 # Replaces all keys of the cluster by those of a backup (`raftpi backup`) on this computer. Locks are
 # not restored. To restore single keys while the cluster works, use `raftpi restore FILE --prefix`.
+# It installs boards with a new SD card first, and starts nothing on them before the keys are there.
 #   ansible-playbook restore.yml -e raftpi_backup_file=FILE -e raftpi_replace_all_keys=true
 - name: Restore a backup
   hosts: raftpi
@@ -8,6 +9,18 @@
   environment: { RES_OPTIONS: "timeout:1", PYTHONSAFEPATH: "1" } # see site.yml
   become: true
   tasks:
+    - name: Check the backup and the boards
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: recover/check_restore
+
+    - name: Install what is missing
+      ansible.builtin.include_role:
+        name: raftpi
+      vars:
+        raftpi_awaits_backup: true
+      when: raftpi_installs_boards
+
     - name: Make a new cluster from the backup
       ansible.builtin.include_role:
         name: raftpi
@@ -25,3 +38,7 @@
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: recover/restore_clean_up
+
+- name: Start the gateways, the LEDs and your own services
+  ansible.builtin.import_playbook: site.yml
+  when: raftpi_installs_boards and not ansible_check_mode

@@ -63,6 +63,12 @@
         tasks_from: services/own_services
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
+    - name: Note that the restore is finished
+      ansible.builtin.file:
+        path: /opt/raftpi/restore
+        state: absent
+      when: "'/opt/raftpi/restore' in raftpi_survey.paths"
+
     - name: Write all changes to the SD card
       ansible.builtin.include_role:
         name: raftpi

@@ -4,8 +4,9 @@ import shutil
 import sys
 from collections.abc import Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass
 
-from installer import paths, removals, request
+from installer import left_to_do, paths, removals, request
 from installer.apply import apply
 from installer.playbooks import Ansible
 from installer.session import Session
@@ -13,11 +14,19 @@ from installer.single_playbook import run_playbook
 from raftpi.errors import KeyProblem, UsageError
 
 
+@dataclass
+class Ending:
+    """The texts that come last, also after an error."""
+
+    left_to_do: str = ""
+    still_accepted: str = ""
+
+
 def main(words: Sequence[str]) -> int:
     """Take boards as `[USER@]HOST`, and variables as `NAME=VALUE`. Return the exit code."""
-    last_lines: list[str] = []
+    ending = Ending()
     try:
-        return _run(request.parse(words), last_lines)
+        return _run(request.parse(words), ending)
     except (UsageError, KeyProblem, OSError) as error:
         print(flush=True)
         print(error, file=sys.stderr)
@@ -26,13 +35,15 @@ def main(words: Sequence[str]) -> int:
         print("\nInterrupted. Run the same command again to continue.", file=sys.stderr)
         return 130
     finally:
-        for line in filter(None, last_lines):
+        if ending.left_to_do:
+            print(f"\n{ending.left_to_do}")
+        if ending.still_accepted:
             print(flush=True)
-            print(line, file=sys.stderr)
+            print(ending.still_accepted, file=sys.stderr)
 
 
-def _run(wanted: request.Request, last_lines: list[str]) -> int:
-    """Run the command. However it ends, add to `last_lines` which access is still to be removed."""
+def _run(wanted: request.Request, ending: Ending) -> int:
+    """Run the command. However it ends, it fills in the `ending`."""
     if not shutil.which("ssh"):
         raise UsageError("ssh is missing. On Debian and Ubuntu: sudo apt install openssh-client")
     paths.LOG.unlink(missing_ok=True)
@@ -48,7 +59,9 @@ def _run(wanted: request.Request, last_lines: list[str]) -> int:
             may_log_in = False
             raise
         finally:
-            last_lines.append(removals.last_line(session.ansible, may_log_in=may_log_in))
+            removed = removals.outcome(session.ansible, may_log_in=may_log_in)
+            ending.left_to_do = left_to_do.text(session, removed.people)
+            ending.still_accepted = removed.last_line
 
 
 if __name__ == "__main__":

@@ -6,17 +6,17 @@ from functools import partial
 
 from installer import (
     access,
-    cards,
     checks,
+    empty_cluster,
     entries,
     first_token,
     inventory,
+    left_to_do,
     login,
     members,
     new_hosts,
     new_inventory,
     next_steps,
-    old_addresses,
     partial_run,
     paths,
     plan,
@@ -79,11 +79,12 @@ def _apply(session: Session) -> bool:
     silent = [one for one in boards if one.is_silent]
     reached = [one for one in boards if not one.is_silent]
     described = session.describe_and_check(reached, boards, offers_access=had_inventory)
-    if session.contradictions:
+    if session.reason_to_stop:
         known = [one for one in described if one.board.name not in new]
-        partial_run.stop(session, known, boards, cards.text(session.contradictions))
+        partial_run.stop(session, known, boards, session.reason_to_stop)
     states, lines = _with_new_hosts(described, new)
     session.ansible.inventories = [paths.INVENTORY]
+    empty_cluster.check(states, request)
     plan.check_majority(states)
     votes = plan.without_vote(states) if request.can_agree and not silent else {}
     session.check_boards(boards, described, joining=[one.board for one in votes.get("add", [])])
@@ -101,10 +102,21 @@ def _apply(session: Session) -> bool:
         )
         access.remember(access.wanted(states))
     is_new = not any(one.has_data for one in states)
-    states = session.play(states, [*votes] or ["site"])
-    session.left += [*plan.left_to_do(states), *old_addresses.reminders(states)]
-    _report(session, states, is_new=is_new)
-    return not (votes and plan.without_vote(states))
+    after = _play(session, states, [*votes] or ["site"])
+    session.left += left_to_do.after_playbooks(session, states, after)
+    _report(session, after, is_new=is_new)
+    return not (votes and plan.without_vote(after))
+
+
+def _play(session: Session, states: list[State], playbooks: Sequence[str]) -> list[State]:
+    try:
+        return session.play(states, playbooks)
+    except UsageError:
+        # The cluster may run already. Then a later loss of its cards must lead to the question.
+        if paths.NEW_CLUSTER.exists():
+            with suppress(UsageError):
+                session.remember_result(session.ansible.describe([one.board for one in states]))
+        raise
 
 
 def _apply_partly(session: Session, states: list[State], listed: Sequence[Board]) -> None:
@@ -116,15 +128,19 @@ def _apply_partly(session: Session, states: list[State], listed: Sequence[Board]
         raise login.refusal(problems)
     print(f"No answer from {', '.join(one.name for one in silent)}.")
     _report(session, partial_run.play(session, states, listed))
-    print("", *problems, "When all boards answer, run `make boards` again.", sep="\n")
+    print("", *problems, sep="\n")
+    session.left += [*session.slips, *session.doubts]
+    session.left.append("When all boards answer, run `make boards` again.")
 
 
 def _report(session: Session, states: Sequence[State], *, is_new: bool = False) -> None:
     def verdict_of(board: Board) -> str:
         return session.ansible.describe([board], with_verdict=True)[0].text("verdict")
 
-    notes = [*session.left, *session.ansible.left_to_do, *session.slips, *session.doubts]
-    print(f"\n{next_steps.report(states, session.advice, notes, verdict_of, is_new=is_new)}")
+    suggests = is_new and not session.left and not session.ansible.left_to_do
+    report = next_steps.report(states, session.advice, verdict_of, is_new=suggests)
+    session.left += report.left
+    print(f"\n{report.text}")
 
 
 def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequence[str]) -> None:

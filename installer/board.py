@@ -77,6 +77,11 @@ class Board:
     def is_installed(self) -> bool:
         return "installed" in self.facts
 
+    @property
+    def is_restoring(self) -> bool:
+        """Whether a restore has begun to install boards, and is not finished."""
+        return "restoring" in self.facts
+
 
 def from_result(result: Mapping[str, Any], *, has_password: bool = False) -> Board:
     """Return the board of one entry in the report of probe.yml.

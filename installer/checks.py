@@ -48,7 +48,9 @@ def login_problems(boards: Sequence[Board]) -> list[str]:
     return _texts(
         (board, problem)
         for board in boards
-        for problem in ([_login_problem(board)] if board.login_error else _sudo_problems(board))
+        for problem in (
+            [_login_problem(board, boards)] if board.login_error else _sudo_problems(board)
+        )
     )
 
 
@@ -60,14 +62,14 @@ def _texts(found: Iterable[tuple[Board, Problem]]) -> list[str]:
     return ["\n".join([*above, f"    {remedy}"]) for remedy, above in lines.items()]
 
 
-def _login_problem(board: Board) -> Problem:
+def _login_problem(board: Board, boards: Sequence[Board]) -> Problem:
     if board.has_new_host_key:
-        # With another port, or an alias in ~/.ssh/config, the key is stored under another name.
-        stored = re.search(r"(?i)host key for (\S+) has changed", board.login_error)
-        name = shlex.quote(stored[1] if stored else board.host)
+        changed = [one for one in boards if one.has_new_host_key]
+        cards = "its SD card" if len(changed) == 1 else "their SD cards"
         return (
             "its host key has changed, so it may be another machine.",
-            f"Only if you have written or changed its SD card, run: ssh-keygen -R {name}",
+            f"Only if you have written or changed {cards}, run: "
+            + "; ".join(map(_forgetting_command, changed)),
         )
     if cause := board.login_cause:
         return cause.wrong, cause.remedy
@@ -103,6 +105,12 @@ def _login_problem(board: Board) -> Problem:
         f"If your user there has another name, write USER@{board.host} (in an inventory: "
         f"ansible_user). If the board lacks your key, {how}",
     )
+
+
+def _forgetting_command(board: Board) -> str:
+    # With another port, or an alias in ~/.ssh/config, the key is stored under another name.
+    stored = re.search(r"(?i)host key for (\S+) has changed", board.login_error)
+    return f"ssh-keygen -R {shlex.quote(stored[1] if stored else board.host)}"
 
 
 def _sudo_problems(board: Board) -> Iterator[Problem]:

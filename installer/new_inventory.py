@@ -38,6 +38,8 @@ def create(session: Session) -> None:
     """Write the inventory for the boards that the owner has named."""
     if not session.request.targets:
         raise UsageError(inventory.USAGE)
+    # These values were those of another inventory.
+    paths.APPLIED_SETTINGS.unlink(missing_ok=True)
     hosts = inventory.probe_hosts(session.request.targets)
     boards = session.log_in([session.temporary_inventory(hosts)])
     login.wait_until_ready(session.ansible, boards, IF_LOST_WITHOUT_INVENTORY)
@@ -48,6 +50,7 @@ def create(session: Session) -> None:
     # The inventory comes last, so that a run that finds one has the key and the token too.
     client, tokens = credentials.new_client(), credentials.free_tokens_path()
     credentials.create_token(tokens)
+    paths.NEW_CLUSTER.touch()
     inventory.write(inventory.text(inventory.first_hosts(boards), [client], tokens.name))
     print(f"Wrote {paths.INVENTORY}.")
 

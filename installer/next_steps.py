@@ -5,11 +5,11 @@ import shutil
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from installer import access, clone_cluster, credentials, known_clusters
 from installer.board import Board
 from installer.members import current
-from installer.rules.health import unfinished_upgrade
 from installer.rules.record import identity
 from installer.state import State
 from raftpi.client.find_cluster import choosing_line, cluster_label
@@ -69,14 +69,20 @@ def after_playbook(states: Sequence[State]) -> None:
         print("\n" + "\n".join(filter(None, [first, _path_advice(), _choice_advice()])))
 
 
+class Report(NamedTuple):
+    """The `text` for the end of `make boards`, and the lines that it adds to "Left to do"."""
+
+    text: str
+    left: list[str]
+
+
 def report(
     states: Sequence[State],
     advice: str,
-    left: Sequence[str],
     verdict_of: Callable[[Board], str],
     *,
     is_new: bool = False,
-) -> str:
+) -> Report:
     """Let this computer use the cluster, and return the last lines of `make boards`.
 
     Only a cluster that `is_new` gets the first commands to try.
@@ -84,8 +90,7 @@ def report(
     source, has_access = (current(states) or states)[0], use_cluster(states)
     parts = ["To change the cluster, edit ansible/inventory.yml and run `make boards`.", advice]
     failing = [one for one in current(states) if one.lacks_dashboard]
-    left = [*left, *(NO_DASHBOARD.format(one.wanted.name) for one in failing)]
-    left += unfinished_upgrade(source.text("status"))
+    left = [NO_DASHBOARD.format(one.wanted.name) for one in failing]
     working = [one for one in source.members if one["id"] not in {state.id for state in failing}]
     if dashboards := [member["web"] for member in working if "web" in member]:
         parts.append(f"Dashboard: {' or '.join(dashboards)}")
@@ -106,9 +111,7 @@ def report(
     if on_board.splitlines()[:1] not in ([], verdict.splitlines()[:1]):
         parts.append(f"`raftpi status --check` on {source.wanted.name}:\n{on_board}")
     parts.append(verdict and f"`raftpi status --check` on this computer:\n{verdict}")
-    if left:
-        parts.append("\n    ".join(["Left to do:", *left]))
-    return "\n\n".join(filter(None, parts))
+    return Report("\n\n".join(filter(None, parts)), left)
 
 
 def _path_advice() -> str:

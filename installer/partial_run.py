@@ -3,6 +3,7 @@
 It is for a run in which a board is off, and for each run that has to stop but takes access away.
 """
 
+import json
 from collections.abc import Sequence
 from typing import NoReturn
 
@@ -36,7 +37,7 @@ def play(session: Session, states: Sequence[State], listed: Sequence[Board]) -> 
     off = [one for one in listed if one.id and one.name not in hosts]
     if off:
         print(f"These boards count as off: {', '.join(one.name for one in off)}.")
-    steps = yaml_text.indented(plan.partial_steps(states), 4)
+    steps = yaml_text.indented(plan.partial_steps(states, has_messages=not session.outdated), 4)
     print("\n".join([f"Plan, only for {', '.join(hosts)}:", *steps]))
     _, removed = access.changes(states)
     if removed and request.can_agree and not request.is_dry:
@@ -44,9 +45,13 @@ def play(session: Session, states: Sequence[State], listed: Sequence[Board]) -> 
     # Ansible takes the last --limit, and has no way to intersect two lists.
     limit = [request.limit, *(f"!{one.name}" for one in off)] if request.limit else hosts
     options = [*cards.options(session.contradictions), "--limit", ",".join(limit)]
+    if session.outdated:
+        options += ["-e", json.dumps({"_raftpi_keeps_settings": True})]
     session.ansible.inventories = [paths.INVENTORY]
     after = session.play(states, ["partial"], options)
-    session.left += plan.left_after_partial(after, off)
+    # Otherwise these lines would ask for the settings of the outdated inventory.
+    if not session.outdated:
+        session.left += plan.left_after_partial(after, off)
     return after
 
 

@@ -11,4 +11,7 @@ DRAFT = PLAYBOOKS / "inventory.draft.yml"
 KNOWN_ACCESS = PLAYBOOKS / "known-access.txt"
 GRANTED_ACCESS = PLAYBOOKS / "granted-access.json"
 KNOWN_CLUSTER = PLAYBOOKS / "known-cluster.json"
+APPLIED_SETTINGS = PLAYBOOKS / "applied-settings.json"
+# It exists from the owner's wish for an empty cluster until this clone has seen a board with data.
+NEW_CLUSTER = PLAYBOOKS / "new-cluster"
 LOG = PLAYBOOKS / "playbook.log"

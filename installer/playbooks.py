@@ -44,7 +44,7 @@ class FullCards(UsageError):
 class Ansible:
     """What all runs of one command share. Each method raises UsageError if its playbook fails."""
 
-    variables: Mapping[str, str]
+    variables: Mapping[str, object]
     inventories: Sequence[Path] = ()
     sudo_password: str = field(default="", repr=False)
     # The results of `describe`, and whether a playbook may have changed a board since the last one.
@@ -91,7 +91,7 @@ class Ansible:
         words = [f"{name}.yml", *_extra(raftpi_strict=True), *options]
         was_outdated, self.is_outdated = self.is_outdated, True
         if not shows_all:
-            results = self._run_with_log(words, {})
+            results = self._run_with_log([*words, "--skip-tags", "raftpi_left_to_do"], {})
             self.left_to_do = results.get("left", ())
             has_changed = bool(results.get("recap", {}).get("changed", True))
             self.is_outdated = was_outdated or has_changed

@@ -16,6 +16,7 @@ owner_of() { ls -ldn "$1/." | { read -r _ _ user group _ && echo "$user:$group";
 find_in_clone() {
     find "$venv" build dist raftpi.egg-info ansible/inventory.yml ansible/inventory.draft.yml* \
         ansible/known-access.txt ansible/granted-access.json ansible/playbook.log \
+        ansible/applied-settings.json ansible/new-cluster \
         ansible/known-cluster.json ansible/web-tokens*.toml -user 0 "$@"
     find raftpi installer ansible scripts -path '*/__pycache__*' -user 0 "$@"
 } 2>/dev/null

@@ -1,9 +1,31 @@
 """The rules of restore.yml."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 Table = Mapping[str, Any]
+
+# A restore that installs boards creates it first. site.yml deletes it when the services are set up.
+MARK = "/opt/raftpi/restore"
+UNFINISHED = """\
+A restore has begun on these boards, and is not finished. Run it again:
+    make boards-restore raftpi_backup_file=FILE raftpi_replace_all_keys=true
+To start an empty cluster instead, first run: make boards-uninstall raftpi_board=all
+No board was changed."""
+
+
+def is_restoring(surveys: Collection[Table]) -> bool:
+    """Return whether a restore has installed boards, and their services are not set up yet."""
+    return any(MARK in survey["paths"] for survey in surveys)
+
+
+def unfinished_lines(surveys: Collection[Table], has_leader: bool) -> list[str]:
+    """Return why only a restore may go on, or [].
+
+    Any other run would start the daemons without data, which may then create an empty cluster.
+    """
+    lacks_data = not has_leader and not all(survey["has_data"] for survey in surveys)
+    return UNFINISHED.splitlines() if lacks_data and is_restoring(surveys) else []
 
 
 def restored_lines(made: Table) -> list[str]:

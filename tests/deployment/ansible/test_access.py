@@ -257,3 +257,26 @@ def test_the_boards_know_a_public_key_by_the_same_form():
     patterns = (PUBLIC_KEY, load("files/survey.py").PUBLIC_KEY, removed_file._ENTRY)
     for text in (chr(number) * 40 for number in range(256)):
         assert len({bool(pattern.fullmatch(text)) for pattern in patterns}) == 1, text
+
+
+@pytest.mark.parametrize(("stage", "tokens_text"), [(Stage.FIRST, "#"), (Stage.REMOVAL, "")])
+def test_a_removal_that_a_board_has_only_heard_is_written_on_all(
+    cluster, tmp_path, stage, tokens_text
+):
+    heard = [removed_file.Heard(3, True, removed_file.removal_digest(TOKEN["sha256"]))]
+    (tmp_path / "heard").write_text(removed_file.format_heard(heard))
+    found = load("files/survey.py").heard_removals([tmp_path / "missing", tmp_path / "heard"])
+    survey = cluster.surveys["pi1"]
+    survey["rights"]["tokens"], survey["heard_removals"] = [TOKEN], found
+    cluster.tokens_text = tokens_text
+    part = {"id": 1, "member_ids": [], "old": {}, "settings": None}
+    check = cluster.decide(access.access_check, stage, leaving="pi3")
+    assert check["removed"] == record.record([part | check])["removed"] == [TOKEN["sha256"]]
+
+
+@pytest.mark.parametrize("settings", [None, {"raftpi_chaos": True}])
+def test_a_person_leaves_the_copy_also_in_a_run_that_applies_no_settings(settings):
+    old = {"settings": {"1": {"raftpi_people": "anna, bob"}}}
+    part = {"id": 1, "member_ids": [1], "old": old, "had_access": [], "has_access": []}
+    part |= {"settings": settings, "applies_only_messages": True, "leaving_people": ["bob"]}
+    assert record.record([part])["settings"] == {"1": {"raftpi_people": ["anna"]}}

@@ -65,12 +65,13 @@ def test_a_prepared_cluster_is_finished_only_without_other_data(
     assert set(printed) == finished
 
 
-def test_a_boot_during_a_restore_starts_only_the_board_with_the_backup(ansible, tmp_path):
+@pytest.mark.parametrize("is_blank", [False, True])
+def test_a_boot_during_a_restore_starts_only_the_board_with_the_backup(ansible, tmp_path, is_blank):
     units = [task.get("ansible.builtin.systemd_service", {}) for task in tasks_of("restore.yml")]
     (stop,) = [unit for unit in units if unit.get("state") == "stopped"]
     text = f"<{{{{ inventory_hostname }}}} {stop.get('enabled', 'unchanged')}>"
-    hosts = dict.fromkeys(BOARDS)
+    hosts = dict.fromkeys(BOARDS, {"raftpi_is_new": True} if is_blank else None)
     printed = messages(
         ansible, tmp_path, {"debug": {"msg": text}}, hosts, raftpi_restore_host="pi2"
     )
-    assert printed == {"pi1": "False", "pi2": "True", "pi3": "False"}
+    assert printed == {"pi1": "False", "pi2": str(not is_blank), "pi3": "False"}

@@ -122,7 +122,7 @@ def test_new_settings_are_written_only_when_a_release_that_knows_them_is_selecte
     ansible, tmp_path
 ):
     # The real tasks, without owner. A copy of the file is made where the link changes.
-    tasks = (ROLE / "tasks/restart/switch_release.yml").read_text().split("\n\n")
+    tasks = (ROLE / "tasks/restart/select_release.yml").read_text().split("\n\n")
     file = tmp_path / "{{ inventory_hostname }}"
     copy = f"- ansible.builtin.command: cp {file} {file}.before"
     tasks = [copy if "dest: /opt/raftpi/current" in task else task for task in tasks]

@@ -31,15 +31,19 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
     installed = {
         "current": RELEASE,
         "has_data": True,
+        "node_key": f"node{number}",
         "settings": {"node": {"id": number}, "cluster": {"timing": "wifi"}, "member": members},
         "trusted": {"node": nodes, "client": [{"name": "pi1", "public": "own"}, *clients]},
     }
-    new = {"current": "", "has_data": False, "settings": {}, "trusted": None}
+    new = {"current": "", "has_data": False, "node_key": "", "settings": {}, "trusted": None}
     both = {
         "entries": {},
         "paths": {},
         "people": [],
         "removed": [],
+        "heard_removals": [],
+        "paths": {},
+        "has_old_keys": False,
         "rights": {"is_by_hand": False, "clients": [], "tokens": []},
         "units": {"raftpi-led.service": RUNNING, "raftpi-web.service": RUNNING},
     }

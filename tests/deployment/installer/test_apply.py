@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from installer import credentials, next_steps, paths, request
+from installer import credentials, left_to_do, next_steps, paths, request
 from installer.apply import apply
 from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
@@ -63,7 +63,10 @@ class FakeAnsible:
     def make_boards(self, words=""):
         self.inventories, self.calls = (), []
         with ExitStack() as stack:
-            return apply(Session(request.parse(words.split()), self, stack))
+            session = Session(request.parse(words.split()), self, stack)
+            is_complete = apply(session)
+        self.left = left_to_do.text(session, [])
+        return is_complete
 
 
 @pytest.mark.parametrize(("off", "playbook"), [("", "site"), ("pi3", "partial")])
@@ -86,12 +89,12 @@ def test_the_last_lines_name_a_failing_service(monkeypatch, capsys):
     assert capsys.readouterr().out.rstrip().endswith(verdict)
 
 
-def test_the_last_lines_name_an_unsafe_service_that_the_boards_had(monkeypatch, capsys):
+def test_the_last_lines_name_an_unsafe_service_that_the_boards_had(monkeypatch):
     monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
     ansible = FakeAnsible()
     ansible.left_to_do = ["Not safe: ledger: it has files"]
     assert ansible.make_boards("pi1.local YES=1")
-    assert capsys.readouterr().out.endswith("Left to do:\n    Not safe: ledger: it has files\n")
+    assert ansible.left == "Left to do:\n    Not safe: ledger: it has files"
 
 
 @pytest.mark.parametrize(("is_healthy", "last"), [(True, []), (False, ["verdict"])])
@@ -107,9 +110,9 @@ def test_the_last_lines_offer_no_dashboard_that_does_not_run():
     members = [{"id": n, "web": f"http://pi{n}.local:8000"} for n in (1, 2)]
     units = {"raftpi-web.service": RUNNING | {"ActiveState": "activating"}}
     states = [state(1, settings={"node": {"id": 1}, "member": members}), state(2, units=units)]
-    printed = next_steps.report(states, "", [], lambda _: "")
+    printed, left = next_steps.report(states, "", lambda _: "")
     assert "Dashboard: http://pi1.local:8000\n" in printed
-    assert "Left to do:\n    The dashboard on pi2 is enabled, but does not run" in printed
+    assert left[0].startswith("The dashboard on pi2 is enabled, but does not run")
 
 
 @pytest.mark.parametrize("is_new", [True, False])
@@ -119,15 +122,16 @@ def test_only_a_new_cluster_gets_commands_to_try(monkeypatch, capsys, is_new):
     ansible.make_boards("pi1.local YES=1")
     capsys.readouterr()
     ansible.survey = {"has_data": not is_new}
-    ansible.make_boards()
+    ansible.make_boards("YES=1")
     assert ("raftpi put temperature" in capsys.readouterr().out) == is_new
 
 
 @pytest.mark.parametrize("level", [2, 3])
-def test_an_unfinished_upgrade_is_left_to_do(home, monkeypatch, level):
-    monkeypatch.setattr(next_steps, "use_cluster", lambda _: True)
-    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, "healthy"))
-    printed = next_steps.report(three(texts={"status": status(level)}), "", [], lambda _: "")
+def test_an_unfinished_upgrade_is_left_to_do(level):
+    session = Session(request.parse([]), FakeAnsible(), ExitStack())
+    states = three(texts={"status": status(level)})
+    session.left += left_to_do.after_playbooks(session, states, states)
+    printed = left_to_do.text(session, [])
     left = """
     Finish the upgrade when you are sure that you will keep this release:
         raftpi upgrade finish

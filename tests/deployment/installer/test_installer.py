@@ -136,7 +136,7 @@ def test_git_ignores_the_secrets_of_the_manual():
 def test_the_last_step_contacts_this_cluster_and_reports_a_failure(home, monkeypatch):
     monkeypatch.setenv("RAFTPI_DIR", "another-cluster")
     trusted = f"damaged {credentials.new_client()['public']}"
-    text = next_steps.report([state(1, texts={"trusted.toml": trusted})], "", [], lambda _: "Well.")
+    text, _ = next_steps.report([state(1, texts={"trusted.toml": trusted})], "", lambda _: "Well.")
     there, here = text.split("on this computer:")
     assert "on pi1:\nWell." in there
     assert str(home / ".config/raftpi/trusted.toml") in here

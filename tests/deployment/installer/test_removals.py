@@ -85,6 +85,7 @@ def cluster(monkeypatch, capsys):
         found.played.clear()
         code = command.main(words.split())
         found.printed, errors = capsys.readouterr()
+        found.left = found.printed.partition("Left to do:")[2]
         found.printed += errors
         return code, errors.rstrip().rpartition("\n")[2]
 
@@ -151,3 +152,27 @@ def test_a_key_that_was_removed_on_one_board_comes_back_only_by_force(cluster):
     assert cluster.make()[0] == 1
     assert "the key lost was removed from the boards" in cluster.printed
     assert cluster.make("FORCE=1") == (0, "")
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=site"])
+@pytest.mark.parametrize("failures", [{}, {"end": UsageError("a service does not start")}])
+def test_the_steps_after_a_person_has_left_come_last_and_once(cluster, words, failures):
+    (paths.PLAYBOOKS / "site.yml").touch()
+    cluster.remove()
+    cluster.failures = failures
+    cluster.make(words)
+    assert cluster.left.endswith(
+        "sudo loginctl terminate-user lodger\n"
+        "        Then replace the keys from here: make boards-rotate-keys\n"
+    )
+    cluster.make(words)
+    assert "lodger" not in cluster.printed
+
+
+def test_these_steps_are_not_lost_by_an_interruption(cluster):
+    cluster.remove()
+    cluster.failures = {"end": KeyboardInterrupt()}
+    assert cluster.make() == (130, BOTH)
+    cluster.failures = {}
+    assert cluster.make() == (0, "")
+    assert "terminate-user lodger" in cluster.left

@@ -11,7 +11,16 @@ from pathlib import Path
 import pytest
 import yaml
 
-from installer import clone_cluster, credentials, known_clusters, login, paths, request, show_key
+from installer import (
+    clone_cluster,
+    credentials,
+    known_clusters,
+    left_to_do,
+    login,
+    paths,
+    request,
+    show_key,
+)
 from installer.apply import apply
 from installer.session import Session
 from installer.single_playbook import run_playbook
@@ -102,6 +111,7 @@ class Computer:
         with ExitStack() as stack:
             session = Session(request.parse(words.split()), boards, stack)
             (run_playbook if session.request.playbook else apply)(session)
+        print(left_to_do.text(session, []))
         assert set(questions) <= {before}, "a board was changed before the question"
         return len(questions)
 

@@ -7,6 +7,7 @@
   ansible.builtin.import_tasks: install/configure_notifications.yml
   vars:
     raftpi_new_command: /usr/local/bin/raftpi
+  when: not _raftpi_keeps_settings
 
 - name: Save these changes in the copy of the inventory
   ansible.builtin.import_tasks: install/save_inventory.yml

@@ -10,7 +10,7 @@
 - name: Check that a board has raftpi
   ansible.builtin.assert:
     that: ansible_play_hosts | map('extract', hostvars, ['_raftpi_unit', 'stat', 'exists']) is any
-    fail_msg: No board has raftpi. Install it with `make boards` first. Nothing was changed
+    fail_msg: No board has raftpi. Restore a backup with `make boards-restore`. Nothing was changed
     quiet: true
   run_once: true
 

@@ -1,45 +1,27 @@
 ---
 # Make a new cluster with one board from a backup. Each run does so, also after an interruption:
 # nothing on a board can tell whether the keys have changed since an earlier run.
-- name: Check that there is a backup
+# Such a board may still run the old cluster.
+- name: Check that no board has failed
   ansible.builtin.assert:
-    that: raftpi_backup_file is file
-    fail_msg: >-
-      {{ 'There is no file ' ~ raftpi_backup_file ~ '. ' if raftpi_backup_file else '' }}Name a backup on this computer:
-      make boards-restore raftpi_backup_file=FILE. docs/BACKUP.md says how to fetch a nightly one
+    that: raftpi_failed_hosts == []
+    fail_msg: The backup was not restored, because the run has failed on {{ raftpi_failed_hosts | join(', ') }}
     quiet: true
+  vars:
+    raftpi_failed_hosts: "{{ raftpi_reached_hosts | reject('in', ansible_play_hosts) | list }}"
+  when: not ansible_check_mode
   run_once: true
 
-- name: Check that no board is left out
-  ansible.builtin.import_tasks: check/no_limit.yml
+- name: Complete the new boards, but start nothing
+  when: raftpi_is_new | default(false) and not ansible_check_mode
+  any_errors_fatal: true
+  block:
+    - name: Select the release and settings
+      ansible.builtin.include_tasks: restart/select_release.yml
 
-- name: Find an address at which this computer reaches the board
-  ansible.builtin.import_tasks: survey/find_usable_address.yml
-
-- name: Try to reach the board
-  ansible.builtin.ping:
-  register: _raftpi_probe
-  failed_when: false
-  ignore_unreachable: true
-  check_mode: false
-
-- name: Check which boards can be reached
-  ansible.builtin.import_tasks: recover/check_lost_boards.yml
-
-- name: Check the SD cards
-  ansible.builtin.import_tasks: check/card_ids.yml
-
-- name: Check that all keys may be replaced
-  ansible.builtin.assert:
-    that: raftpi_replace_all_keys | bool
-    fail_msg: >-
-      This replaces all keys of the cluster by those in {{ raftpi_backup_file }}. Nothing was changed. If you want it, add
-      -e raftpi_replace_all_keys=true
-    quiet: true
-  run_once: true
-
-- name: Leave out the boards without raftpi
-  ansible.builtin.import_tasks: recover/leave_out_new_boards.yml
+    # Otherwise site.yml would restart the board for them.
+    - name: Save which release and settings are in use
+      ansible.builtin.include_tasks: restart/save_applied_state.yml
 
 - name: Determine which board begins
   ansible.builtin.set_fact:
@@ -51,7 +33,7 @@
   block:
     - name: Create a directory for the backup
       ansible.builtin.file:
-        path: /opt/raftpi/restore
+        path: "{{ raftpi_backup_copies }}"
         state: directory
         owner: root
         group: root
@@ -60,7 +42,7 @@
     - name: Copy the backup
       ansible.builtin.copy:
         src: "{{ raftpi_backup_file | realpath }}"
-        dest: /opt/raftpi/restore/{{ raftpi_backup_file | basename }}
+        dest: "{{ raftpi_backup_copies }}/{{ raftpi_backup_file | basename }}"
         owner: root
         group: root
         mode: "0600"
@@ -82,7 +64,8 @@
       ansible.builtin.systemd_service:
         name: raftpi
         state: stopped
-        enabled: "{{ inventory_hostname == raftpi_restore_host }}"
+        enabled: "{{ inventory_hostname == raftpi_restore_host and not raftpi_is_new | default(false) }}"
+        daemon_reload: true
 
     - name: Write all changes to the SD card
       ansible.builtin.import_tasks: install/sync.yml
@@ -96,7 +79,8 @@
     - name: Make a new cluster from the backup
       ansible.builtin.command:
         argv: >-
-          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename, '--start', '--json']
+          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', raftpi_backup_copies ~ '/' ~ raftpi_backup_file | basename]
+          + ['--start', '--json']
           + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
           + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}
       register: raftpi_restore_result
@@ -104,8 +88,14 @@
       failed_when: false
       when: inventory_hostname == raftpi_restore_host and raftpi_unread_data_error == ""
 
+    - name: Let a new first board start at each boot, now that it has the data
+      ansible.builtin.systemd_service:
+        name: raftpi
+        enabled: true
+      when: inventory_hostname == raftpi_restore_host and raftpi_is_restored and raftpi_is_new | default(false)
+
     - name: Start the boards with their old data if this has failed
-      when: not raftpi_is_restored
+      when: not raftpi_is_restored and not raftpi_is_new | default(false)
       block:
         # It may have the new cluster of an interrupted run. Then the others end when they meet it.
         - name: Start the first board
@@ -129,7 +119,7 @@
       ansible.builtin.assert:
         that: raftpi_is_restored
         fail_msg: >-
-          The backup was not restored, and the boards were started with their old data again:
+          The backup was not restored, and the boards that have old data were started with it again:
           {{ raftpi_unread_data_error or hostvars[raftpi_restore_host].raftpi_restore_result.stderr }}
         quiet: true
       run_once: true

@@ -1,7 +1,7 @@
 ---
 - name: Delete the copy of the backup
   ansible.builtin.file:
-    path: /opt/raftpi/restore
+    path: "{{ raftpi_backup_copies }}"
     state: absent
 
 - name: Write all changes to the SD card

@@ -17,6 +17,10 @@
   ansible.builtin.debug:
     msg: "{{ ['Left to do:'] + raftpi_left_lines }}"
   vars:
-    raftpi_left_lines: "{{ raftpi_unsafe_lines | default([]) + raftpi_status.stdout | default('') | raftpi_unfinished_upgrade }}"
+    raftpi_left_lines: >-
+      {{ raftpi_unsafe_lines | default([]) + raftpi_status.stdout | default('') | raftpi_unfinished_upgrade
+      + ([] if ansible_check_mode else raftpi_surveys | list | raftpi_left_to_do(hostvars)) }}
   when: raftpi_left_lines != []
   run_once: true
+  # `make boards` skips this tag, because it prints the lines itself, with its own.
+  tags: raftpi_left_to_do

@@ -34,6 +34,7 @@
         release: "{{ raftpi_release if raftpi_wheel else '' }}"
         settings: "{{ raftpi_given_settings }}"
         static_address: "{{ raftpi_static_address | default('', true) | string }}"
+        has_own_tasks: "{{ raftpi_own_tasks is truthy }}"
         is_insecure: "{{ raftpi_insecure_network | bool }}"
         clients: "{{ raftpi_listed_clients }}"
         tokens_path: "{{ raftpi_tokens_path or raftpi_web_tokens if raftpi_has_token_file else '' }}"

@@ -1,0 +1,34 @@
+"""What the owner must still do. It comes after all other output, also if the command fails."""
+
+from collections.abc import Collection, Sequence
+
+from installer import old_addresses, plan
+from installer.members import current
+from installer.rules import left_to_do as rules
+from installer.rules.health import unfinished_upgrade
+from installer.session import Session
+from installer.state import State
+
+
+def after_playbooks(session: Session, before: Sequence[State], after: Sequence[State]) -> list[str]:
+    """Return the lines that follow from the states of the boards before and after a run."""
+    keys = {one.board.name: one.survey["node_key"] for one in after}
+    earlier = [one for one in before if keys.get(one.board.name)]
+    has_new_keys = any(rules.has_new_keys(one.survey, keys[one.board.name]) for one in earlier)
+    # Otherwise this is the first installation, and no other computer knows the boards.
+    if session.follows_lost_cluster and earlier:
+        has_new_keys = True
+    return [
+        *plan.left_to_do(after, [b for b in session.listed if b.name not in keys]),
+        *old_addresses.reminders(after),
+        *(line for one in current(after)[:1] for line in unfinished_upgrade(one.text("status"))),
+        *rules.NEW_KEYS * has_new_keys,
+        *session.slips,
+        *session.doubts,
+    ]
+
+
+def text(session: Session, removed_people: Collection[str]) -> str:
+    """Return the whole list with its heading, or ""."""
+    lines = [*session.left, *session.ansible.left_to_do, *rules.after_people(removed_people)]
+    return "\n    ".join(["Left to do:", *lines]) if lines else ""

@@ -1,0 +1,249 @@
+"""`make boards` after the loss of cards, and with an inventory from another computer."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from installer import __main__ as command
+from installer import checks, credentials, login, paths
+from installer.playbooks import Ansible
+from installer.rules.restore import MARK
+from raftpi.config.removed_file import removal_digest
+from raftpi.errors import UsageError
+from tests.deployment.installer.boards import LAPTOP, NOW_S, board, state
+
+HOSTS = ("pi1", "pi2", "pi3")
+SECRET = "https://example.org/secret-topic"
+OLD = {"raftpi_people": ["anna", "bob"], "raftpi_web_listen": "0.0.0.0:8000"}
+NEW = {"raftpi_people": ["anna"], "raftpi_notify_url": SECRET}
+GUEST = {"name": "guest", "role": "admin", "public": "second"}
+RESTORE = "PLAYBOOK=restore raftpi_backup_file=keys raftpi_replace_all_keys=true"
+NEW_KEYS = "other computers and devices need the new trusted.toml"
+
+
+class Home:
+    """Three boards with the settings `applied`, and a clone whose inventory has `settings`."""
+
+    def __init__(self, monkeypatch, capsys):
+        self._patch, self._capsys = monkeypatch, capsys
+        self.settings, self.applied, self.clients, self.trusted = OLD, OLD, [LAPTOP], [LAPTOP]
+        self.blank, self.off, self.survey, self.wanted = (), (), {}, {}
+        self.failure, self.generation = None, ""
+
+    def state(self, host):
+        wanted = {"clients": self.clients, "settings": self.settings} | self.wanted
+        if host in self.blank:
+            return state(int(host[-1]), is_new=True, wanted=wanted, **self.survey)
+        return state(
+            int(host[-1]),
+            clients=self.trusted,
+            people=self.applied.get("raftpi_people", []),
+            record={"settings": dict.fromkeys("123", self.applied)},
+            wanted=wanted,
+            **{"node_key": host + self.generation} | self.survey,
+        )
+
+    def probe(self):
+        silent = {"login_error": "No route to host", "facts": {}}
+        boards = [self.state(host).board for host in HOSTS]
+        return [replace(one, **silent) if one.name in self.off else one for one in boards]
+
+    def play(self, ansible, name, options):
+        self.played.append(name)
+        self.variables = dict(ansible.variables)
+        for word in (one for one in options if one.startswith("{")):
+            self.variables |= json.loads(word)
+        if isinstance(self.failure, SystemExit):
+            raise self.failure
+        if "--check" not in options and name not in ("partial", "remove"):
+            self.applied, self.blank, self.survey = self.settings, (), {}
+            self.generation += "+" * (name == "rotate-keys")
+        if self.failure:
+            raise self.failure
+        return True
+
+    def make(self, words="", answer=None):
+        """Return the exit code. With an `answer`, there is a terminal."""
+        self.played, self.questions = [], []
+        self._patch.setattr("sys.stdin.isatty", lambda: answer is not None)
+        self._patch.setattr("builtins.input", lambda text: self.questions.append(text) or answer)
+        code = command.main(words.split())
+        out, errors = self._capsys.readouterr()
+        self.printed, self.left = out + errors, out.partition("Left to do:")[2]
+        return code
+
+
+@pytest.fixture
+def new_clone(monkeypatch, capsys):
+    found = Home(monkeypatch, capsys)
+    paths.INVENTORY.write_text("raftpi:\n  vars: {}\n")
+    for name in ("site", "restore", "rotate-keys", "remove"):
+        (paths.PLAYBOOKS / f"{name}.yml").touch()
+    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
+    monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
+    monkeypatch.setattr(credentials, "public_key", lambda *_: LAPTOP["public"])
+    monkeypatch.setattr(Ansible, "probe", lambda _: found.probe())
+    monkeypatch.setattr(
+        Ansible, "describe", lambda _, boards, **__: [found.state(one.name) for one in boards]
+    )
+    monkeypatch.setattr(
+        Ansible, "play", lambda own, name, options=(), **_: found.play(own, name, options)
+    )
+    return found
+
+
+@pytest.fixture
+def clone(new_clone):
+    assert new_clone.make() == 0
+    return new_clone
+
+
+@pytest.mark.parametrize("words", ["", "YES=1", "PLAYBOOK=site", "PLAYBOOK=rotate-keys"])
+@pytest.mark.parametrize(("blank", "off"), [((), ()), (("pi2",), ()), ((), ("pi3",))])
+def test_an_outdated_inventory_undoes_nothing(clone, words, blank, off):
+    clone.applied, clone.blank, clone.off = NEW, blank, off
+    for _ in range(2):
+        assert (clone.make(words, "y"), clone.played, clone.questions) == (1, [], [])
+    for name in {*OLD, *NEW}:
+        assert f"    {name} on pi1, pi2" in clone.printed
+    assert "FORCE=1" in clone.printed
+    assert SECRET not in clone.printed + paths.APPLIED_SETTINGS.read_text()
+
+
+def test_force_sets_the_values_back_and_a_dry_run_shows_them(clone):
+    clone.applied = NEW
+    assert (clone.make("PLAYBOOK=site ARGS=--check FORCE=1"), clone.played) == (0, ["site"])
+    assert clone.make() == 1
+    assert (clone.make("FORCE=1"), clone.applied) == (0, OLD)
+    clone.applied = NEW
+    assert clone.make() == 1
+
+
+def test_own_edits_and_an_identical_inventory_go_on(clone):
+    clone.applied = clone.settings = NEW
+    assert clone.make() == 0
+    clone.settings = NEW | {"raftpi_chaos": True}
+    assert (clone.make(answer="n"), clone.applied) == (0, clone.settings)
+
+
+def test_a_value_from_before_the_last_run_is_foreign_again(clone):
+    clone.settings = NEW
+    assert clone.make() == 0
+    clone.applied = OLD
+    assert clone.make() == 1
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+def test_a_killed_run_goes_on_also_with_another_edit(clone, is_applied):
+    clone.settings, clone.failure = OLD | {"raftpi_timing": "wifi"}, SystemExit()
+    with pytest.raises(SystemExit):
+        clone.make()
+    if is_applied:
+        clone.applied = clone.settings
+    clone.settings, clone.failure = OLD | {"raftpi_timing": "slow"}, None
+    assert (clone.make(), clone.applied) == (0, clone.settings)
+
+
+@pytest.mark.parametrize("content", [None, "", "[]", '{"1": 5}'])
+def test_a_clone_without_hashes_asks(new_clone, content):
+    if content is not None:
+        paths.APPLIED_SETTINGS.write_text(content)
+    new_clone.applied = NEW
+    assert (new_clone.make(), new_clone.played) == (1, [])
+    assert "add YES=1" in new_clone.printed
+    assert (new_clone.make(answer="n"), new_clone.played, len(new_clone.questions)) == (1, [], 1)
+    assert (new_clone.make(answer="y"), new_clone.applied) == (0, OLD)
+
+
+def test_a_run_that_stops_removes_only_those_whom_this_inventory_had(clone):
+    clone.applied = OLD | {"raftpi_people": ["anna", "bob", "carol"], "raftpi_notify_url": SECRET}
+    assert (clone.make(), clone.played) == (1, [])
+    clone.settings = OLD | {"raftpi_people": ["anna"]}
+    assert (clone.make(), clone.played) == (1, ["partial"])
+    assert "    Remove the user bob (group raftpi).\n" in clone.printed
+    assert "Change raftpi_notify_url" not in clone.printed
+    assert clone.variables == {
+        "_raftpi_keeps_settings": True,
+        "_raftpi_staying_people": {host: ["carol"] for host in HOSTS},
+    }
+    assert (clone.make("PLAYBOOK=remove raftpi_board=pi3"), clone.played) == (0, ["remove"])
+    assert clone.variables["_raftpi_staying_people"]["pi1"] == ["carol"]
+    assert clone.make("FORCE=1") == 0
+    assert "the user carol" in clone.printed
+    assert clone.variables == {}
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=site"])
+@pytest.mark.parametrize("fixture", ["clone", "new_clone"])
+def test_blank_cards_get_an_empty_cluster_only_if_the_owner_agrees(request, fixture, words):
+    home = request.getfixturevalue(fixture)
+    for _ in range(2):
+        home.blank = HOSTS
+        assert (home.make(words), home.played) == (1, [])
+        assert (home.make(words, "n"), home.played) == (1, [])
+        assert "make boards-restore raftpi_backup_file=FILE" in home.printed
+        assert (home.make(words, "y"), home.played) == (0, ["site"])
+        assert NEW_KEYS in home.left
+
+
+def test_the_first_installation_is_not_asked_about_until_it_has_had_data(new_clone):
+    paths.NEW_CLUSTER.touch()
+    new_clone.blank, new_clone.failure = HOSTS, UsageError("an own task has failed")
+    assert (new_clone.make(), new_clone.played) == (1, ["site"])
+    new_clone.blank = HOSTS
+    assert (new_clone.make(), new_clone.played) == (1, [])
+
+
+@pytest.mark.parametrize("blank", [HOSTS, HOSTS[1:]])
+def test_a_restore_installs_blank_cards_without_a_question(new_clone, blank):
+    new_clone.blank = blank
+    assert (new_clone.make(RESTORE, "n"), new_clone.played) == (0, ["restore"])
+    assert "Install raftpi 0.11.0 on " in new_clone.printed
+    assert (NEW_KEYS in new_clone.left) == (blank == HOSTS)
+
+
+@pytest.mark.parametrize("words", ["YES=1 FORCE=1", "PLAYBOOK=site YES=1"])
+def test_an_unfinished_restore_never_becomes_an_empty_cluster(clone, words):
+    clone.blank, clone.survey = HOSTS, {"paths": {MARK: {}}}
+    assert (clone.make(words), clone.played) == (1, [])
+    assert "A restore has begun on these boards" in clone.printed
+
+
+def test_a_restore_whose_cluster_runs_is_finished_by_either_command(clone):
+    clone.survey = {"paths": {MARK: {}}}
+    assert (clone.make(), clone.played) == (0, ["site"])
+    assert NEW_KEYS in clone.left
+
+
+def test_only_new_keys_ask_for_the_new_trusted_toml(clone):
+    assert clone.make("PLAYBOOK=rotate-keys") == 0
+    assert NEW_KEYS in clone.left
+    clone.blank = ["pi2"]
+    assert (clone.make("YES=1"), clone.played) == (0, ["replace"])
+    assert NEW_KEYS not in clone.printed
+
+
+def test_a_removal_that_the_boards_have_only_heard_survives_a_new_card(clone):
+    clone.clients = clone.trusted = [LAPTOP, GUEST]
+    assert clone.make() == 0
+    clone.blank, clone.survey = ["pi2"], {"heard_removals": [removal_digest(GUEST["public"])]}
+    assert (clone.make("YES=1"), clone.played) == (1, [])
+    assert "the key guest was removed from the boards" in clone.printed
+    assert (clone.make("YES=1 FORCE=1"), clone.played) == (0, ["replace"])
+
+
+def test_a_dead_board_leaves_the_own_tasks_to_do(clone):
+    clone.off, clone.wanted = ["pi3"], {"has_own_tasks": True}
+    assert (clone.make(), clone.played) == (1, ["partial"])
+    steps = ("did not run", "make boards-remove raftpi_board=pi3", "`make boards`", "added again")
+    places = [clone.left.index(step) for step in steps]
+    assert places == sorted(places)
+    assert clone.left.endswith("When all boards answer, run `make boards` again.\n")
+
+
+def test_one_line_forgets_all_changed_host_keys():
+    error = "IDENTIFICATION HAS CHANGED! Host key for {} has changed and you"
+    boards = [replace(board(f"{one}.local"), login_error=error.format(one)) for one in HOSTS]
+    (problem,) = checks.login_problems(boards)
+    assert problem.endswith("run: ssh-keygen -R pi1; ssh-keygen -R pi2; ssh-keygen -R pi3")
