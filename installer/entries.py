@@ -5,13 +5,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from installer.rules.entries import files_question
+from installer.rules.restore import is_restoring
 from installer.state import State, Table
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.one_board.entries import Entry, check_boards, parse_entries
 
 VARIABLE = "raftpi_one_board"
-# As in the role's variable raftpi_is_restoring.
-RESTORE_DIRECTORY = "/opt/raftpi/restore"
 
 
 def checked(settings: Table, boards: Sequence[str] = ()) -> list[Entry]:
@@ -28,7 +27,7 @@ def checked(settings: Table, boards: Sequence[str] = ()) -> list[Entry]:
 def check_local_files(states: Sequence[State]) -> None:
     """Raise UsageError for a service that can move, lacks `local_files`, and is on no board yet."""
     surveys = [state.survey for state in states]
-    if any(RESTORE_DIRECTORY in survey["paths"] for survey in surveys):
+    if is_restoring(surveys):
         return
     for state in states:
         if lines := files_question(state.wanted.settings.get(VARIABLE), len(states), surveys):

@@ -92,9 +92,9 @@ def swap_cards():
 
 def forget_host_keys(household):
     """Follow the advice for boards with other host keys."""
-    commands = re.findall("ssh-keygen -R .*", household.laptop.run("make boards", fails=True))
-    assert len(commands) == 2
-    household.laptop.run("\n".join(commands))
+    (line,) = re.findall("ssh-keygen -R .*", household.laptop.run("make boards", fails=True))
+    assert line.count("ssh-keygen") == 2
+    household.laptop.run(line)
 
 
 def test_exchanged_addresses_are_refused(household):
