@@ -42,7 +42,6 @@ def state(number, *, is_new=False, clients=(LAPTOP,), record=None, texts=(), wan
         "people": [],
         "removed": [],
         "heard_removals": [],
-        "paths": {},
         "has_old_keys": False,
         "rights": {"is_by_hand": False, "clients": [], "tokens": []},
         "units": {"raftpi-led.service": RUNNING, "raftpi-web.service": RUNNING},
