@@ -19,6 +19,7 @@ from tests.unit.health.test_status_led import DISTINCT_PATTERNS
 
 # Every other page is for users, so a new page is checked without being listed.
 FOR_DEVELOPERS = {
+    "ansible/README.md",
     "CONTRIBUTING.md",
     "docs/ARCHITECTURE.md",
     "docs/FORMAT.md",
