@@ -63,11 +63,12 @@
         tasks_from: services/own_services
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
-    - name: Note that the restore is finished
+    - name: Delete what a restore has left
       ansible.builtin.file:
-        path: /opt/raftpi/restore
+        path: "{{ item }}"
         state: absent
-      when: "'/opt/raftpi/restore' in raftpi_survey.paths"
+      loop: "{{ ['/opt/raftpi/restore', '/opt/raftpi/restoring'] | select('in', raftpi_survey.paths) | list }}"
+      when: "'/opt/raftpi/restoring' in raftpi_survey.paths"
 
     - name: Write all changes to the SD card
       ansible.builtin.include_role:

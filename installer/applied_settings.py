@@ -10,14 +10,15 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple, TypedDict
 
-from installer import paths
+from installer import granted, paths
 from installer.members import current
-from installer.rules.record import SETTINGS
+from installer.rules.record import SETTINGS, with_only_people
 from installer.rules.variables import as_list
 from installer.state import State, Table
 from raftpi.system.durable_file import replace_file
 
-PEOPLE = "raftpi_people"
+PEOPLE, PRIORITY = "raftpi_people", "raftpi_priority"
+NAMES = (*SETTINGS, PRIORITY)
 NOT_SET = ""
 
 
@@ -43,11 +44,11 @@ class Differences(NamedTuple):
 
 def compare(states: Sequence[State]) -> Differences:
     """Return the differences that no edit of this inventory explains. Raises OSError."""
-    found, applied = Differences({}, {}), _read()
+    found, applied = Differences({}, {}), read()
     for state in states:
         own, present = applied.get(str(state.wanted.id)), _present(state, states)
-        for name in SETTINGS:
-            if not _is_explained(name, present, state.wanted.settings, own):
+        for name in NAMES:
+            if not _is_explained(name, present, _wanted(state), own):
                 kind = found.foreign if own else found.unrecorded
                 kind.setdefault(name, []).append(state.wanted.name)
     return found
@@ -58,57 +59,40 @@ def remember(states: Sequence[State], *, accepts_all: bool = False) -> None:
 
     Without `accepts_all`, the settings that `compare` returns stay as they are noted.
     """
-    applied = _read()
+    applied = read()
     for state in (one for one in states if one.wanted.id):
         own, present = applied.get(str(state.wanted.id)), _present(state, states)
-        both = (present, state.wanted.settings)
-        names = [one for one in SETTINGS if accepts_all or _is_explained(one, *both, own)]
-        if not own and len(names) < len(SETTINGS):
+        wanted = _wanted(state)
+        names = [one for one in NAMES if accepts_all or _is_explained(one, present, wanted, own)]
+        if not own and len(names) < len(NAMES):
             continue
         own = own or Applied(hashes={}, people=[])
-        hashes = own["hashes"] | {
-            name: sorted({_hash(one, name) for one in both}) for name in names
-        }
-        people = {str(name) for one in both for name in as_list(one.get(PEOPLE))}
+        # A run that applies no settings still drops the people who leave.
+        kept = [with_only_people(one, state.wanted.people) for one in present]
+        possible = [wanted, *present, *kept]
+        hashes = {name: sorted({_hash(one, name) for one in possible}) for name in names}
+        people = {str(name) for one in possible for name in as_list(one.get(PEOPLE))}
         applied[str(state.wanted.id)] = Applied(
-            hashes={name: values for name, values in hashes.items() if values != [NOT_SET]},
+            hashes={k: v for k, v in (own["hashes"] | hashes).items() if v != [NOT_SET]},
             people=sorted(people) if PEOPLE in names else own["people"],
         )
-    if applied != _read():
-        text = f"{json.dumps(applied, indent=1)}\n"
-        replace_file(paths.APPLIED_SETTINGS, text.encode(), mode=0o600)
+    write(applied)
 
 
 def added_elsewhere(state: State) -> list[str]:
-    """Return the people of a board whom the inventory lacks, and has never had. Raises OSError."""
-    own = _read().get(str(state.wanted.id))
-    if not own:
-        return []
-    return [one for one in state.people if one not in (*own["people"], *state.wanted.people)]
+    """Return the people of a board whom the inventory lacks, and has not had. Raises OSError.
 
-
-def _present(state: State, states: Sequence[State]) -> Table:
-    """Return the settings that were last applied to a board, also if its SD card is new.
-
-    For a board that is new to the cluster, these are the settings of the inventory.
+    Without hashes, it has had those whom this clone has seen on the board before.
     """
-    sources = sorted(current(states), key=lambda one: one is not state)
-    copies = (one.stored_settings(state.wanted.id) for one in sources)
-    return next((one for one in copies if one is not None), state.wanted.settings)
+    if own := read().get(str(state.wanted.id)):
+        known = own["people"]
+    else:
+        seen = granted.read()
+        known = [one for one in state.people if granted.person(one, state.board.name) in seen]
+    return [one for one in state.people if one not in (*known, *state.wanted.people)]
 
 
-def _is_explained(name: str, present: Table, wanted: Table, own: Applied | None) -> bool:
-    noted = own["hashes"].get(name, [NOT_SET]) if own else []
-    return _hash(present, name) in (_hash(wanted, name), *noted)
-
-
-def _hash(settings: Table, name: str) -> str:
-    if name not in settings:
-        return NOT_SET
-    return hashlib.sha256(json.dumps(settings[name], sort_keys=True).encode()).hexdigest()
-
-
-def _read() -> dict[str, Applied]:
+def read() -> dict[str, Applied]:
     """Return the content of the file, by raftpi_id. A missing or damaged file has none."""
     try:
         document = json.loads(paths.APPLIED_SETTINGS.read_bytes())
@@ -118,3 +102,43 @@ def _read() -> dict[str, Applied]:
         }
     except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
         return {}
+
+
+def write(applied: dict[str, Applied]) -> None:
+    """Replace the content of the file. Raises OSError."""
+    if applied != read():
+        text = f"{json.dumps(applied, indent=1)}\n"
+        replace_file(paths.APPLIED_SETTINGS, text.encode(), mode=0o600)
+
+
+def _wanted(state: State) -> Table:
+    return {**state.wanted.settings, **_priority(state.wanted.priority)}
+
+
+def _present(state: State, states: Sequence[State]) -> list[Table]:
+    """Return the copies of the settings that were last applied to a board.
+
+    Its own copy counts alone. For a new SD card, the others have copies, which may be older.
+    """
+    number, copies = state.wanted.id, {}
+    for source in current(states):
+        if (settings := source.stored_settings(number)) is not None:
+            member = next((one for one in source.members if one["id"] == number), {})
+            copies[source.board.name] = {**settings, **_priority(member.get("priority", 0))}
+    return [copies[state.board.name]] if state.board.name in copies else [*copies.values()]
+
+
+def _priority(value: int) -> Table:
+    """Return it as a setting. The boards keep it in raftpi.toml, and not in inventory.json."""
+    return {PRIORITY: value} if value else {}
+
+
+def _is_explained(name: str, present: Sequence[Table], wanted: Table, own: Applied | None) -> bool:
+    noted = own["hashes"].get(name, [NOT_SET]) if own else []
+    return not present or any(_hash(one, name) in (_hash(wanted, name), *noted) for one in present)
+
+
+def _hash(settings: Table, name: str) -> str:
+    if name not in settings:
+        return NOT_SET
+    return hashlib.sha256(json.dumps(settings[name], sort_keys=True).encode()).hexdigest()

@@ -79,18 +79,22 @@ def _apply(session: Session) -> bool:
     silent = [one for one in boards if one.is_silent]
     reached = [one for one in boards if not one.is_silent]
     described = session.describe_and_check(reached, boards, offers_access=had_inventory)
+    known = [one for one in described if one.board.name not in new]
     if session.reason_to_stop:
-        known = [one for one in described if one.board.name not in new]
         partial_run.stop(session, known, boards, session.reason_to_stop)
     states, lines = _with_new_hosts(described, new)
     session.ansible.inventories = [paths.INVENTORY]
-    empty_cluster.check(states, request)
+    empty_cluster.check(states, boards, request)
     plan.check_majority(states)
     votes = plan.without_vote(states) if request.can_agree and not silent else {}
     session.check_boards(boards, described, joining=[one.board for one in votes.get("add", [])])
     if silent:
         _apply_partly(session, states, boards)
         return False
+
+    refusal = session.downgrade_refusal() if plan.is_downgrade(states) else ""
+    if reason := entries.unanswered(states) or refusal:
+        partial_run.stop(session, known, boards, reason)
 
     text = yaml_text.inserted(inventory.read(), ["hosts"], lines) if lines else ""
     _agree_on_plan(session, states, lines)
@@ -150,7 +154,6 @@ def _agree_on_plan(session: Session, states: Sequence[State], new_lines: Sequenc
     token_steps = first_token.steps(states)
     steps += [*plan.steps(states), *token_steps, *votes]
     dropped = entries.dropped(states)
-    entries.check_local_files(states)
     steps += [
         f"Stop and disable {name} on all boards: {entries.VARIABLE} no longer has it."
         for name in dropped

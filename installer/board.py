@@ -78,9 +78,9 @@ class Board:
         return "installed" in self.facts
 
     @property
-    def is_restoring(self) -> bool:
-        """Whether a restore has begun to install boards, and is not finished."""
-        return "restoring" in self.facts
+    def is_complete(self) -> bool:
+        """Whether a restore finds nothing to install on it."""
+        return self.is_installed and "incomplete" not in self.facts
 
 
 def from_result(result: Mapping[str, Any], *, has_password: bool = False) -> Board:

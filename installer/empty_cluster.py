@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from installer import members, paths
+from installer.board import Board
 from installer.request import Request
 from installer.rules import restore
 from installer.state import State
@@ -14,7 +15,7 @@ start an empty cluster, which your services and programs would use. Restore a ba
     make boards-restore raftpi_backup_file=FILE raftpi_replace_all_keys=true"""
 
 
-def check(states: Sequence[State], request: Request) -> None:
+def check(states: Sequence[State], listed: Sequence[Board], request: Request) -> None:
     """Ask before a run that would start an empty cluster. Raises UsageError and OSError.
 
     The owner is not asked again for an inventory that was written for these blank boards.
@@ -22,7 +23,9 @@ def check(states: Sequence[State], request: Request) -> None:
     surveys = [one.survey for one in states]
     if lines := restore.unfinished_lines(surveys, bool(members.of_leader(states))):
         raise UsageError("\n".join(lines))
-    if request.is_dry or paths.NEW_CLUSTER.exists() or any(one.has_data for one in states):
+    # A new cluster needs all boards, and a board that is off may have data.
+    is_empty = len(states) >= len(listed) and not any(one.has_data for one in states)
+    if not is_empty or request.is_dry or paths.NEW_CLUSTER.exists():
         return
     print(NO_DATA)
     request.confirm("Start an empty cluster?")

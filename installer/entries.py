@@ -24,14 +24,13 @@ def checked(settings: Table, boards: Sequence[str] = ()) -> list[Entry]:
     return entries
 
 
-def check_local_files(states: Sequence[State]) -> None:
-    """Raise UsageError for a service that can move, lacks `local_files`, and is on no board yet."""
+def unanswered(states: Sequence[State]) -> str:
+    """Return the refusal of services that can move, lack `local_files` and are new, or ""."""
     surveys = [state.survey for state in states]
-    if is_restoring(surveys):
-        return
-    for state in states:
+    for state in [] if is_restoring(surveys) else states:
         if lines := files_question(state.wanted.settings.get(VARIABLE), len(states), surveys):
-            raise UsageError("\n    ".join([f"No board was changed. In {VARIABLE}:", *lines]))
+            return "\n    ".join([f"In {VARIABLE}:", *lines])
+    return ""
 
 
 def dropped(states: Sequence[State]) -> list[str]:

@@ -3,11 +3,17 @@
 from collections.abc import Collection, Sequence
 
 from installer import old_addresses, plan
-from installer.members import current
+from installer.members import current, of_leader
 from installer.rules import left_to_do as rules
 from installer.rules.health import unfinished_upgrade
+from installer.rules.restore import is_restoring
 from installer.session import Session
 from installer.state import State
+
+FINISH_RESTORE = (
+    "The restore is not finished. If the cluster has the keys of your backup, go on with "
+    "`make boards`, because another restore would replace newer writes."
+)
 
 
 def after_playbooks(session: Session, before: Sequence[State], after: Sequence[State]) -> list[str]:
@@ -18,11 +24,13 @@ def after_playbooks(session: Session, before: Sequence[State], after: Sequence[S
     # Otherwise this is the first installation, and no other computer knows the boards.
     if session.follows_lost_cluster and earlier:
         has_new_keys = True
+    has_leader = bool(of_leader(after))
     return [
         *plan.left_to_do(after, [b for b in session.listed if b.name not in keys]),
         *old_addresses.reminders(after),
         *(line for one in current(after)[:1] for line in unfinished_upgrade(one.text("status"))),
         *rules.NEW_KEYS * has_new_keys,
+        *[FINISH_RESTORE] * (is_restoring([one.survey for one in after]) and has_leader),
         *session.slips,
         *session.doubts,
     ]

@@ -6,7 +6,7 @@ from typing import Any
 Table = Mapping[str, Any]
 
 # A restore that installs boards creates it first. site.yml deletes it when the services are set up.
-MARK = "/opt/raftpi/restore"
+MARK = "/opt/raftpi/restoring"
 UNFINISHED = """\
 A restore has begun on these boards, and is not finished. Run it again:
     make boards-restore raftpi_backup_file=FILE raftpi_replace_all_keys=true

@@ -278,5 +278,5 @@ def test_a_removal_that_a_board_has_only_heard_is_written_on_all(
 def test_a_person_leaves_the_copy_also_in_a_run_that_applies_no_settings(settings):
     old = {"settings": {"1": {"raftpi_people": "anna, bob"}}}
     part = {"id": 1, "member_ids": [1], "old": old, "had_access": [], "has_access": []}
-    part |= {"settings": settings, "applies_only_messages": True, "leaving_people": ["bob"]}
+    part |= {"settings": settings, "applies_only_messages": True, "people": ["anna", "carol"]}
     assert record.record([part])["settings"] == {"1": {"raftpi_people": ["anna"]}}

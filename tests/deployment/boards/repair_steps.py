@@ -55,7 +55,9 @@ def verdict(laptop):
 def is_well(shown):
     """Return whether the verdict at the end names nothing but this test's many power cuts."""
     print(shown[-1000:])
-    rest = re.sub(rf"- .*({'|'.join(AFTER_MANY_POWER_CUTS)}).*\n", "", shown)
+    rest = re.sub(
+        rf"- .*({'|'.join(AFTER_MANY_POWER_CUTS)}).*\n", "", shown.partition("\nLeft to do:")[0]
+    )
     return rest.endswith(("The cluster is healthy.\n", "The cluster needs attention.\n"))
 
 

@@ -47,5 +47,5 @@ def is_all_well(laptop: Laptop) -> bool:
 
 def assert_all_is_well(shown: str) -> None:
     """Check the verdict at the end of `make boards`, with the exception of `is_all_well`."""
-    shown = re.sub(r".* is stopped by the owner.*\n", "", shown)
+    shown = re.sub(r".* is stopped by the owner.*\n", "", shown.partition("\nLeft to do:")[0])
     assert "The cluster is healthy" in shown or re.search(rf"{ONLY_ELECTIONS}\Z", shown), shown

@@ -129,7 +129,7 @@ def assert_is_complete(laptop):
     assert laptop.run(f"{RAFTPI} member list").count(" voter ") == len(BOARDS)
     for board in BOARDS:
         assert board.run("systemctl", "is-enabled", DAEMON).strip() == "enabled"
-        assert not list(board.path("/opt/raftpi").glob("*restore"))
+        assert not list(board.path("/opt/raftpi").glob("restor*"))
 
 
 def test_a_removal_survives_a_new_card_and_an_outdated_inventory(household):
@@ -200,6 +200,7 @@ def test_one_command_in_a_new_clone_restores_the_home(household):
             terminal.type("y\n")
             assert terminal.finish(900) != 0
             assert_names(terminal.text, "The backup was not restored")
+        assert_names(laptop.run(f"{IN_NEW_CLONE}make boards-start", fails=True), "was not started")
         assert_nothing_is_started()
         printed = laptop.run(IN_NEW_CLONE + RESTORE)
         assert_names(printed, "taken from", "Step 5 of 5")

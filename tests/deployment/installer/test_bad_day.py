@@ -6,8 +6,9 @@ from dataclasses import replace
 import pytest
 
 from installer import __main__ as command
-from installer import checks, credentials, login, paths
+from installer import applied_settings, checks, credentials, granted, login, paths
 from installer.playbooks import Ansible
+from installer.rules.record import with_only_people
 from installer.rules.restore import MARK
 from raftpi.config.removed_file import removal_digest
 from raftpi.errors import UsageError
@@ -29,7 +30,7 @@ class Home:
         self._patch, self._capsys = monkeypatch, capsys
         self.settings, self.applied, self.clients, self.trusted = OLD, OLD, [LAPTOP], [LAPTOP]
         self.blank, self.off, self.survey, self.wanted = (), (), {}, {}
-        self.failure, self.generation = None, ""
+        self.failure, self.generation, self.copies = None, "", {}
 
     def state(self, host):
         wanted = {"clients": self.clients, "settings": self.settings} | self.wanted
@@ -39,7 +40,7 @@ class Home:
             int(host[-1]),
             clients=self.trusted,
             people=self.applied.get("raftpi_people", []),
-            record={"settings": dict.fromkeys("123", self.applied)},
+            record={"settings": dict.fromkeys("123", self.applied) | self.copies.get(host, {})},
             wanted=wanted,
             **{"node_key": host + self.generation} | self.survey,
         )
@@ -59,9 +60,16 @@ class Home:
         if "--check" not in options and name not in ("partial", "remove"):
             self.applied, self.blank, self.survey = self.settings, (), {}
             self.generation += "+" * (name == "rotate-keys")
+        elif "--check" not in options:
+            self.applied = with_only_people(
+                self.applied, self.settings.get("raftpi_people", []) + self.staying()
+            )
         if self.failure:
             raise self.failure
         return True
+
+    def staying(self):
+        return self.variables.get("_raftpi_staying_people", {}).get("pi1", [])
 
     def make(self, words="", answer=None):
         """Return the exit code. With an `answer`, there is a terminal."""
@@ -212,7 +220,7 @@ def test_an_unfinished_restore_never_becomes_an_empty_cluster(clone, words):
 
 def test_a_restore_whose_cluster_runs_is_finished_by_either_command(clone):
     clone.survey = {"paths": {MARK: {}}}
-    assert (clone.make(), clone.played) == (0, ["site"])
+    assert (clone.make(), clone.played) == (0, ["site"]), clone.printed
     assert NEW_KEYS in clone.left
 
 
@@ -247,3 +255,53 @@ def test_one_line_forgets_all_changed_host_keys():
     boards = [replace(board(f"{one}.local"), login_error=error.format(one)) for one in HOSTS]
     (problem,) = checks.login_problems(boards)
     assert problem.endswith("run: ssh-keygen -R pi1; ssh-keygen -R pi2; ssh-keygen -R pi3")
+
+
+@pytest.mark.parametrize("people", [{"raftpi_people": ["anna", "carol"]}, {}])
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=remove raftpi_board=pi3"])
+def test_a_person_who_left_while_a_board_was_off_is_no_foreign_change(clone, people, words):
+    clone.settings, clone.off = {"raftpi_web_listen": OLD["raftpi_web_listen"]} | people, ["pi3"]
+    clone.make(words)
+    assert "bob" not in clone.applied["raftpi_people"]
+    clone.off, clone.copies = (), {"pi3": {"3": OLD}}
+    assert (clone.make(), clone.played) == (0, ["site"])
+
+
+def test_an_old_copy_on_another_board_does_not_stop_a_new_card(clone):
+    clone.blank, clone.copies = ["pi3"], {"pi1": {"3": NEW}}
+    assert (clone.make("YES=1"), clone.played) == (0, ["replace"])
+
+
+@pytest.mark.parametrize("has_seen_bob", [False, True])
+def test_a_clone_without_hashes_removes_only_people_whom_it_has_seen(new_clone, has_seen_bob):
+    granted.write({f"bob on {host}": "the user bob" for host in HOSTS if has_seen_bob})
+    new_clone.applied = {"raftpi_people": ["anna", "bob", "carol"]}
+    new_clone.settings = {"raftpi_people": ["anna"]}
+    assert [new_clone.make(), new_clone.make()] == [1, 1]
+    assert new_clone.applied["raftpi_people"] == ["anna", *["bob"] * (not has_seen_bob), "carol"]
+
+
+def test_force_counts_only_for_a_run_that_goes_on(clone):
+    clone.applied = {"raftpi_people": ["anna", "bob", "carol"]}
+    assert (clone.make("FORCE=1", "n"), clone.played) == (1, [])
+    assert (clone.make(), clone.played) == (1, [])
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=site"])
+def test_a_refused_downgrade_still_takes_access_away(clone, words):
+    clone.settings, clone.survey = OLD | {"raftpi_people": ["anna"]}, {"current": "0.12.0-b"}
+    assert (clone.make(words), clone.played) == (1, ["partial"])
+    assert "add YES=1" in clone.printed
+
+
+def test_a_priority_is_a_setting_too(clone):
+    members = [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
+    first = clone.state("pi1")
+    first.survey["settings"]["member"] = [members[0] | {"priority": 5}, *members[1:]]
+    assert applied_settings.compare([first]).foreign == {"raftpi_priority": ["pi1"]}
+
+
+def test_a_board_that_is_off_may_have_the_data(clone):
+    clone.blank, clone.off = HOSTS, ["pi3"]
+    clone.make("PLAYBOOK=site")
+    assert "No board has data" not in clone.printed

@@ -14,6 +14,8 @@ from ansible.plugins.action import ActionBase  # type: ignore[import-not-found]
 
 # What comes before this line is from the login scripts of the owner's account.
 START = "raftpi_shell begins"
+# The exit code follows. Ansible would take some codes for failures of ssh or sshpass.
+END = "raftpi_shell ends with "
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
@@ -28,17 +30,20 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         )
         command, text = arguments["cmd"], shlex.quote(arguments["stdin"])
         # On standard input, the script is in no log and no list of processes.
-        script = f"echo {START}; printf %s {text} | {{ {command}\n}}\n"
+        script = f"echo {START}; printf %s {text} | {{ {command}\n}}; echo {END}$?\n"
         shell = f"{self._compute_environment_string()} /bin/sh"
         done = self._low_level_execute_command(shell, in_data=script.encode())
+        output, has_ended, code = done["stdout"].split(f"{START}\n", 1)[-1].rpartition(END)
+        # Otherwise the shell has not started, or has found a mistake in the syntax.
+        rc = int(code.split()[0]) if has_ended else done["rc"] or 1
         result = {
             "changed": True,
             "cmd": command,
-            "rc": done["rc"],
-            "stdout": done["stdout"].split(f"{START}\n", 1)[-1].rstrip("\n"),
+            "rc": rc,
+            "stdout": (output if has_ended else code).rstrip("\n"),
             "stderr": done["stderr"].rstrip("\r\n"),
         }
         result |= {f"{name}_lines": result[name].splitlines() for name in ("stdout", "stderr")}
-        if done["rc"]:
+        if rc:
             result |= {"failed": True, "msg": "non-zero return code"}
         return result

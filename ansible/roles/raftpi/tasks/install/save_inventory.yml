@@ -10,7 +10,7 @@
       member_ids: "{{ raftpi_survey.settings.member | default([]) | map(attribute='id') }}"
       old: "{{ raftpi_old_record }}"
       settings: "{{ none if _raftpi_keeps_settings else raftpi_given_settings }}"
-      leaving_people: "{{ raftpi_removals.people }}"
+      people: "{{ raftpi_run.people }}"
       applies_only_messages: "{{ raftpi_applies_only_messages | default(false) }}"
       had_access: "{{ raftpi_access.had_access }}"
       removed: "{{ raftpi_access.removed }}"

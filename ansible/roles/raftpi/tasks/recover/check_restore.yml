@@ -14,15 +14,16 @@
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: survey/find_usable_address.yml
 
+# installer/probe.sh has the same test.
 - name: Try to reach the board, and look for raftpi and an earlier restore
-  ansible.builtin.command: test -e /etc/systemd/system/raftpi.service -a ! -e /opt/raftpi/restore
+  ansible.builtin.command: test -e /etc/raftpi/raftpi.toml -a -e /etc/systemd/system/raftpi.service -a ! -e /opt/raftpi/restoring
   register: _raftpi_probe
   changed_when: false
   failed_when: false
   ignore_unreachable: true
   check_mode: false
 
-# Lost boards need the result too, or they would stay in the plays of site.yml without a survey.
+# Lost boards need the result too, because each host evaluates the condition of site.yml.
 - name: Determine whether boards must be installed
   ansible.builtin.set_fact:
     raftpi_reached_hosts: "{{ raftpi_reached }}"
@@ -30,6 +31,19 @@
   vars:
     raftpi_reached: >-
       {{ ansible_play_hosts | map('extract', hostvars) | rejectattr('_raftpi_probe', 'unreachable') | map(attribute='inventory_hostname') | list }}
+
+# The keys of a lost board may be unknown, and services cannot be installed without it.
+- name: Check that all boards answer, if any must be installed
+  ansible.builtin.assert:
+    that: raftpi_silent_hosts == []
+    fail_msg: >-
+      A board has a new SD card, so the restore needs all boards of the inventory, but {{ raftpi_silent_hosts | join(', ') }} cannot be reached.
+      If a board is lost for good, keep it off, delete it in the inventory, and name it in raftpi_lost. Nothing was changed
+    quiet: true
+  vars:
+    raftpi_silent_hosts: "{{ groups['raftpi'] | reject('in', raftpi_reached_hosts) | list }}"
+  when: raftpi_installs_boards
+  run_once: true
 
 - name: Check which boards can be reached
   ansible.builtin.import_tasks: recover/check_lost_boards.yml

@@ -2,7 +2,7 @@
 # By this directory, a later run knows that these boards must not start an empty cluster.
 - name: Note that a restore has begun
   ansible.builtin.file:
-    path: /opt/raftpi/restore
+    path: /opt/raftpi/restoring
     state: directory
     owner: root
     group: root

@@ -33,7 +33,7 @@
   block:
     - name: Create a directory for the backup
       ansible.builtin.file:
-        path: "{{ raftpi_backup_copies }}"
+        path: /opt/raftpi/restore
         state: directory
         owner: root
         group: root
@@ -42,7 +42,7 @@
     - name: Copy the backup
       ansible.builtin.copy:
         src: "{{ raftpi_backup_file | realpath }}"
-        dest: "{{ raftpi_backup_copies }}/{{ raftpi_backup_file | basename }}"
+        dest: /opt/raftpi/restore/{{ raftpi_backup_file | basename }}
         owner: root
         group: root
         mode: "0600"
@@ -79,7 +79,7 @@
     - name: Make a new cluster from the backup
       ansible.builtin.command:
         argv: >-
-          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', raftpi_backup_copies ~ '/' ~ raftpi_backup_file | basename]
+          {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename]
           + ['--start', '--json']
           + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
           + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}

@@ -1,7 +1,7 @@
 ---
 - name: Delete the copy of the backup
   ansible.builtin.file:
-    path: "{{ raftpi_backup_copies }}"
+    path: /opt/raftpi/restore
     state: absent
 
 - name: Write all changes to the SD card

@@ -22,7 +22,7 @@
       failed_when: false
       check_mode: false
       until: ansible_check_mode or raftpi_restart_error == ''
-      delay: 1
+      delay: 2
       retries: 10
 
     - name: Check that the others can do without this board

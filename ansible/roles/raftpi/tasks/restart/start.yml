@@ -2,6 +2,21 @@
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: survey/find_usable_address.yml
 
+# Such boards would create an empty cluster.
+- name: Look for a restore that has not brought the data yet
+  raftpi_shell:
+    cmd: test -e /opt/raftpi/restoring -a ! -e {{ (raftpi_data_directory ~ '/identity') | quote }}
+  register: raftpi_restore_probe
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Check that no restore is unfinished
+  ansible.builtin.assert:
+    that: raftpi_restore_probe.rc != 0
+    fail_msg: "{{ inventory_hostname }} was not started, because a restore has begun and has not given it the data. Run `make boards-restore` again"
+    quiet: true
+
 - name: Start raftpi
   ansible.builtin.systemd_service:
     name: raftpi

@@ -26,7 +26,7 @@
       failed_when: false
       check_mode: false
       until: ansible_check_mode or raftpi_status.stdout | raftpi_works_again(raftpi_status_before.stdout, raftpi_own_member.id)
-      delay: 1
+      delay: 2
       retries: "{{ raftpi_ready_timeout_s | int // 2 }}"
 
     - name: Check that the board has caught up

@@ -6,7 +6,7 @@
   failed_when: false
   check_mode: false
   until: ansible_check_mode or raftpi_status.stdout | raftpi_has_started(raftpi_own_member.id, raftpi_has_all_hosts)
-  delay: 1
+  delay: 2
   retries: "{{ raftpi_ready_timeout_s | int // 2 }}"
   vars:
     raftpi_has_all_hosts: "{{ raftpi_members | map(attribute='host') | difference(ansible_play_hosts) == [] }}"

@@ -97,11 +97,11 @@
       when: raftpi_own_tasks is truthy and ansible_play_hosts | raftpi_are_up_to_date(hostvars, 'raftpi_entry_preview')
 
     # Only now do the boards have the units of new entries. No board may start an entry that is unsafe
-    # on another board, and the other entries must start. A restore refuses nothing.
+    # on another board, and the other entries must start. A restore has skipped the first check for that reason.
     - name: Refuse unsafe programs
       when:
-        - raftpi_one_board is truthy and raftpi_own_tasks is truthy and not ansible_check_mode
-        - not raftpi_is_up_to_date and not raftpi_is_restoring
+        - raftpi_one_board is truthy and not ansible_check_mode and not raftpi_is_up_to_date
+        - raftpi_own_tasks is truthy or raftpi_is_restoring
       block:
         - name: Examine the units of the services
           raftpi_shell: { cmd: "{{ raftpi_apply_entries }} --until guards" }

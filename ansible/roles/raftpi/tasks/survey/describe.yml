@@ -35,6 +35,7 @@
         settings: "{{ raftpi_given_settings }}"
         static_address: "{{ raftpi_static_address | default('', true) | string }}"
         has_own_tasks: "{{ raftpi_own_tasks is truthy }}"
+        priority: "{{ raftpi_priority | default(0) | int }}"
         is_insecure: "{{ raftpi_insecure_network | bool }}"
         clients: "{{ raftpi_listed_clients }}"
         tokens_path: "{{ raftpi_tokens_path or raftpi_web_tokens if raftpi_has_token_file else '' }}"
