@@ -15,6 +15,7 @@ from raftpi.transport.keys import TRUST_NAME, make_key_pair, read_key, write_key
 from raftpi.web.tokens import ADMIN, add_token
 
 CLIENT_NAME = "laptop"
+NEW_TOKEN_NAME = "token.new"
 # A lookup takes 10 s for each of up to three silent name servers.
 CONTACT_TIMEOUT_S = 35
 
@@ -68,9 +69,23 @@ def free_tokens_path(text: str = "") -> Path:
 
 
 def create_token(hashes: Path, name: str = CLIENT_NAME) -> None:
-    """Create a token, and add it to a token file. Raises KeyProblem and OSError."""
-    token_path().parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    save(token_path(), f"{add_token(hashes, name, ADMIN)}\n".encode())
+    """Create a token, and add it to a token file. Raises KeyProblem and OSError.
+
+    The token of a known cluster stays in its place until `use_new_token`.
+    """
+    path = token_path()
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if known_clusters.node_keys_in(path.parent) and path.exists():
+        path = path.with_name(NEW_TOKEN_NAME)
+    save(path, f"{add_token(hashes, name, ADMIN)}\n".encode())
+
+
+def use_new_token(hashes: Container[str]) -> None:
+    """Give this clone's cluster the new token that has one of these hashes. Raises OSError."""
+    found = find_token(hashes)
+    if found and found.name.startswith(NEW_TOKEN_NAME):
+        save(token_path(), found.read_bytes())
+        found.unlink()
 
 
 def use_cluster(trusted: bytes, rights: bytes = b"", directory: Path | None = None) -> Path | None:

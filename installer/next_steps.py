@@ -57,6 +57,7 @@ def use_cluster(states: Sequence[State]) -> bool:
         trusted, rights = (source.text(name).encode() for name in ("trusted.toml", "rights.toml"))
         if directory := credentials.use_cluster(trusted, rights, clone_cluster.directory()):
             clone_cluster.remember(directory)
+            credentials.use_new_token({*map(identity, access.wanted(states))})
             return True
     return False
 

@@ -22,8 +22,12 @@ def find_key() -> str:
         return key
     if named:
         return named
+    note = clone_cluster.read_note()
+    # The owner may have copied a trusted.toml with new node keys there.
+    if note and note.directory in known:
+        return str(note.directory / known_clusters.KEY_NAME)
     # A clone has no note before its first `make boards` with this release.
-    if len(known) == 1 and not clone_cluster.read_note():
+    if len(known) == 1 and not note:
         return str(known[0] / known_clusters.KEY_NAME)
     raise UsageError(NO_CLUSTER)
 

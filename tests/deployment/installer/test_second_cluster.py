@@ -4,7 +4,7 @@ import re
 import shutil
 import sys
 import tomllib
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -41,6 +41,7 @@ class Boards:
     def __init__(self):
         self.inventories, self.variables, self.clients, self.removed = (), {}, [], []
         self.node_key, self.is_interrupted = "", False
+        self.tokens = []
 
     def trusted(self):
         node = {"id": 1, "name": "pi1", "client": "tcp://pi1:7201", "status": "tcp://pi1:7301"}
@@ -60,7 +61,7 @@ class Boards:
         return [replace(one, facts=one.facts | {"hostname": one.name}) for one in boards]
 
     def describe(self, _boards, **_):
-        wanted = {"clients": self.wanted_clients()}
+        wanted = {"clients": self.wanted_clients(), "tokens": self.tokens}
         if not self.node_key:
             return three(is_new=True, wanted=wanted)
         text, record = self.trusted(), RECORD | {"removed": self.removed}
@@ -74,6 +75,8 @@ class Boards:
         if name == "rotate-keys" or not self.node_key:
             self.node_key = make_key_pair().public
         self.clients = self.wanted_clients()
+        for path in paths.PLAYBOOKS.glob("web-tokens.toml"):
+            self.tokens = tomllib.loads(path.read_text())["token"]
         if self.is_interrupted:
             self.is_interrupted = False
             raise KeyboardInterrupt
@@ -177,7 +180,7 @@ def test_a_clone_keeps_its_cluster_through_new_keys(computer, house, school, clo
     boards.is_interrupted = True
     with pytest.raises(KeyboardInterrupt):
         computer.make(clone, boards, words)
-    assert computer.make(clone, boards, words) == 0
+    assert computer.make(clone, boards, "YES=1") == 0
     assert computer.known() == [house.node_key, school.node_key]
     assert computer.shown(clone) == {boards.node_key}
 
@@ -211,8 +214,7 @@ def test_a_new_clone_recognises_the_boards_by_their_keys(computer, house, school
 def test_the_clone_of_a_replaced_cluster_does_not_take_its_place_back(computer, house):
     new = Boards()
     computer.make("new", new, NAMES, replaces=True)
-    with pytest.raises(UsageError, match="knows no cluster"):
-        computer.shown("house")
+    assert computer.shown("house") == {new.node_key}
     assert computer.make("house", house) == 1
     assert computer.known() == [new.node_key, house.node_key]
 
@@ -298,3 +300,49 @@ def test_a_token_is_found_in_the_directory_of_another_cluster(computer, school):
         assert found == computer.first / directory / "token"
     assert credentials.find_token({"0" * 64}) is None
     assert clone_cluster.directory() == computer.first / "clusters/school"
+
+
+@pytest.mark.parametrize("replaces", [False, True])
+@pytest.mark.parametrize("how", ["other keys", "other keys, no note", "blank, no note"])
+def test_an_inventory_with_unknown_boards_needs_an_answer(computer, house, how, replaces):
+    before, other = computer.first_files(), Boards()
+    if "other keys" in how:
+        other.node_key, other.clients = make_key_pair().public, house.clients
+    if "no note" in how:
+        paths.KNOWN_CLUSTER.unlink()
+    for words, has_terminal in (("YES=1", True), ("", False)):
+        with pytest.raises(UsageError, match="terminal, without YES=1"):
+            computer.make("house", other, words, has_terminal=has_terminal)
+    assert (computer.first_files(), computer.known()) == (before, [house.node_key])
+    assert computer.make("house", other, replaces=replaces) == 1
+    assert computer.known() == [house.node_key] * (not replaces) + [other.node_key]
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=rotate-keys"])
+def test_a_finished_or_ordinary_run_expects_no_new_keys(computer, house, words):
+    house.is_interrupted = not words
+    with suppress(KeyboardInterrupt):
+        computer.make("house", house, words)
+    house.node_key = make_key_pair().public
+    assert computer.make("house", house) == 1
+
+
+def test_a_clone_follows_a_copied_trusted_file(computer, house, school):
+    house.node_key = make_key_pair().public
+    (computer.first / "trusted.toml").write_text(house.trusted())
+    assert computer.shown("house") == {house.node_key}
+    assert computer.make("house", house, "YES=1") == 0
+    assert computer.known() == [house.node_key, school.node_key]
+
+
+@pytest.mark.parametrize("replaces", [False, True])
+def test_a_token_is_replaced_only_with_its_cluster(computer, house, replaces):
+    before, boards = computer.first_files(), Boards()
+    boards.is_interrupted = True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make("school", boards, NAMES, replaces=True)
+    paths.KNOWN_CLUSTER.unlink()
+    assert computer.make("school", boards, replaces=replaces) == 1
+    assert replaces or computer.first_files() == before
+    directory = computer.first / ("." if replaces else "clusters/school")
+    assert credentials.find_token({one["sha256"] for one in boards.tokens}) == directory / "token"
