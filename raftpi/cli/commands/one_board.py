@@ -4,6 +4,7 @@ import grp
 import os
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -28,7 +29,7 @@ from raftpi.one_board.entries import (
 from raftpi.one_board.install import hazards, installation, marks
 from raftpi.one_board.install.installation import Change, Kind
 from raftpi.one_board.install.warnings import entry_warnings, unusable_unit_warnings
-from raftpi.one_board.systemd import unit_files
+from raftpi.one_board.systemd import unit_files, unit_state
 from raftpi.system.durable_file import replace_file, sync_directory
 
 INSTALLED = Path(DEFAULT_PATH).with_name(FILE_NAME)
@@ -40,6 +41,11 @@ OWNER_ID = 0
 def apply(arguments: Namespace) -> int:
     """Install the entries of a file, and print each change and the warnings."""
     need_root()
+    with unit_state.asking_once() if arguments.dry_run else nullcontext():
+        return _apply(arguments)
+
+
+def _apply(arguments: Namespace) -> int:
     source = Path(arguments.file or INSTALLED)
     config = load_config(DEFAULT_PATH)
     entries, content, answers = _read(source)

@@ -1,5 +1,9 @@
 """What systemd says about a unit."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
 from raftpi.one_board.systemd.unit_files import GUARD_NAME
 from raftpi.system.systemctl import systemctl
 
@@ -9,11 +13,30 @@ _LOAD_FAILURES = {
     "bad-setting": "has a bad setting",
     "error": "cannot be loaded",
 }
+# All properties by unit, within `asking_once`.
+_known: ContextVar[dict[str, dict[str, str]] | None] = ContextVar("known", default=None)
+
+
+@contextmanager
+def asking_once() -> Iterator[None]:
+    """Let `properties` ask systemd only once for each unit. Use it where nothing changes."""
+    token = _known.set({})
+    try:
+        yield
+    finally:
+        _known.reset(token)
 
 
 def properties(unit: str, *names: str) -> list[str]:
     """Return these properties of a unit. Raises what `systemctl` does."""
-    found = parse_properties(systemctl("show", f"--property={','.join(names)}", unit))
+    known = _known.get()
+    if known is None:
+        found = parse_properties(systemctl("show", f"--property={','.join(names)}", unit))
+    elif unit in known:
+        found = known[unit]
+    else:
+        # systemd sends all properties anyway, and systemctl picks the wanted ones.
+        found = known[unit] = parse_properties(systemctl("show", unit))
     return [found.get(name, "") for name in names]
 
 
