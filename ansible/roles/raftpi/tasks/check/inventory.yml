@@ -23,7 +23,7 @@
 - name: Report unknown variables
   ansible.builtin.include_tasks: report/mistakes.yml
   vars:
-    raftpi_mistakes: "{{ hostvars[inventory_hostname] | raftpi_unknown_variables(raftpi_defaults) }}"
+    raftpi_mistakes: "{{ _raftpi_inventory_names | default(hostvars[inventory_hostname]) | raftpi_unknown_variables(raftpi_defaults) }}"
   when: raftpi_mistakes != []
 
 # These values are calculated once. Otherwise every use would read the wheel and the inventory

@@ -1,4 +1,9 @@
 ---
+# check/inventory.yml comes later, when the role's own facts would look like mistakes.
+- name: Note which variables the inventory has
+  ansible.builtin.set_fact:
+    _raftpi_inventory_names: "{{ hostvars[inventory_hostname] | list }}"
+
 - name: Check that there is a backup
   ansible.builtin.assert:
     that: raftpi_backup_file is file
