@@ -8,6 +8,7 @@ finished, a board may have the value from before the run or that of the inventor
 import hashlib
 import json
 from collections.abc import Sequence
+from statistics import mode
 from typing import NamedTuple, TypedDict
 
 from installer import granted, paths
@@ -121,10 +122,15 @@ def _present(state: State, states: Sequence[State]) -> list[Table]:
     Its own copy counts alone. For a new SD card, the others have copies, which may be older.
     """
     number, copies = state.wanted.id, {}
+    listed = [one for source in current(states) for one in source.members if one["id"] == number]
+    # A change reaches all boards. A single raftpi.toml that differs is damaged, and gets repaired.
+    priorities = [one.get("priority", 0) for one in listed]
+    priority = (
+        state.wanted.priority if state.wanted.priority in priorities else mode(priorities or [0])
+    )
     for source in current(states):
         if (settings := source.stored_settings(number)) is not None:
-            member = next((one for one in source.members if one["id"] == number), {})
-            copies[source.board.name] = {**settings, **_priority(member.get("priority", 0))}
+            copies[source.board.name] = {**settings, **_priority(priority)}
     return [copies[state.board.name]] if state.board.name in copies else [*copies.values()]
 
 

@@ -29,4 +29,9 @@ def check(states: Sequence[State], listed: Sequence[Board], request: Request) ->
         return
     print(NO_DATA)
     request.confirm("Start an empty cluster?")
-    paths.NEW_CLUSTER.touch()
+    paths.NEW_CLUSTER.write_text("agreed\n")
+
+
+def is_first() -> bool:
+    """Return whether the inventory was written for the cluster that is to start. Raises OSError."""
+    return paths.NEW_CLUSTER.exists() and not paths.NEW_CLUSTER.read_bytes()

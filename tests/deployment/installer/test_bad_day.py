@@ -296,9 +296,31 @@ def test_a_refused_downgrade_still_takes_access_away(clone, words):
 
 def test_a_priority_is_a_setting_too(clone):
     members = [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
-    first = clone.state("pi1")
-    first.survey["settings"]["member"] = [members[0] | {"priority": 5}, *members[1:]]
-    assert applied_settings.compare([first]).foreign == {"raftpi_priority": ["pi1"]}
+    states = [clone.state(host) for host in HOSTS]
+    for count, one in enumerate(states, 1):
+        one.survey["settings"]["member"] = [members[0] | {"priority": 5}, *members[1:]]
+        expected = {"raftpi_priority": ["pi1"]} if count == len(states) else {}
+        assert applied_settings.compare(states).foreign == expected
+
+
+def test_a_person_who_left_meanwhile_also_leaves_a_board_that_is_added_again(clone, monkeypatch):
+    clone.settings = clone.applied = NEW
+    record = {"settings": {"4": OLD}}
+    back = state(4, people=["anna", "bob"], record=record, wanted={"settings": NEW})
+    states = [*map(clone.state, HOSTS), back]
+    monkeypatch.setattr(Ansible, "probe", lambda _: [one.board for one in states])
+    monkeypatch.setattr(Ansible, "describe", lambda *_, **__: states)
+    clone.make("YES=1")
+    assert (clone.played, clone.variables) == (["add"], {})
+
+
+def test_the_new_keys_are_named_also_at_the_second_attempt(clone):
+    clone.blank, clone.failure = HOSTS, SystemExit()
+    with pytest.raises(SystemExit):
+        clone.make("YES=1")
+    clone.failure = None
+    assert clone.make() == 0
+    assert NEW_KEYS in clone.left
 
 
 def test_a_board_that_is_off_may_have_the_data(clone):
