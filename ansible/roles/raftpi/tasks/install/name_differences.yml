@@ -7,7 +7,7 @@
       + raftpi_granted_rights.rights_files + raftpi_granted_rights.token_files + raftpi_trust.trusted_files,
       access_files=raftpi_access_files,
       service_files=raftpi_service_files + [raftpi_settings_file] if raftpi_changes else [],
-      unit_differences=raftpi_unit_differences) }}
+      unit_differences=[] if raftpi_awaits_backup else raftpi_unit_differences) }}
     # systemd counts from 0 again after a manual restart.
     raftpi_lamp_restart_count: >-
       {{ '0' if raftpi_survey.units['raftpi-led.service'].ActiveState != 'active' or 'lamp' in raftpi_changes
