@@ -152,6 +152,7 @@ def test_a_board_with_a_full_card_refuses_them_too(household):
         wait_for_access(household, "full", False)
     finally:
         THIRD.run("rm", "/filler")
+        THIRD.sync()  # or the next test's power cut may bring the file back
 
 
 def test_a_board_that_was_off_refuses_them_too(household):
