@@ -194,8 +194,11 @@ def test_one_command_in_a_new_clone_restores_the_home(household):
         "sed -i 's/thermostat: .*/thermostat: {}/' ~/new/ansible/inventory.yml"
     )
     lose_all_cards(household, IN_NEW_CLONE)
+    # Only the boards check a file that the inventory names.
+    laptop.run('echo "    raftpi_backup_file: $HOME/cut.gz" >> ~/new/ansible/inventory.yml')
+    damaged = re.sub(r"raftpi_backup_file=\S+", "", RESTORE)
     with observed():
-        with laptop.start(IN_NEW_CLONE + RESTORE.replace("keys.jsonl", "cut")) as terminal:
+        with laptop.start(IN_NEW_CLONE + damaged) as terminal:
             terminal.wait_for(f"Do they replace .*{QUESTION}")
             terminal.type("y\n")
             assert terminal.finish(900) != 0

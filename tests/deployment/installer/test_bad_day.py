@@ -12,6 +12,7 @@ from installer.rules.record import with_only_people
 from installer.rules.restore import MARK
 from raftpi.config.removed_file import removal_digest
 from raftpi.errors import UsageError
+from tests import ROOT
 from tests.deployment.installer.boards import LAPTOP, NOW_S, board, state
 
 HOSTS = ("pi1", "pi2", "pi3")
@@ -19,6 +20,7 @@ SECRET = "https://example.org/secret-topic"
 OLD = {"raftpi_people": ["anna", "bob"], "raftpi_web_listen": "0.0.0.0:8000"}
 NEW = {"raftpi_people": ["anna"], "raftpi_notify_url": SECRET}
 GUEST = {"name": "guest", "role": "admin", "public": "second"}
+BACKUP = ROOT / "tests/integration/compatibility/released/0.10.0-70bb7452/backup.jsonl.gz"
 RESTORE = "PLAYBOOK=restore raftpi_backup_file=keys raftpi_replace_all_keys=true"
 NEW_KEYS = "other computers and devices need the new trusted.toml"
 
@@ -327,3 +329,26 @@ def test_a_board_that_is_off_may_have_the_data(clone):
     clone.blank, clone.off = HOSTS, ["pi3"]
     clone.make("PLAYBOOK=site")
     assert "No board has data" not in clone.printed
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"", "is no backup"),
+        (b"hello\n", "No board was changed"),
+        (b'{"key": "a", "value": "b"}\n', "is no backup"),
+        (BACKUP.read_bytes()[:-20], "Use another copy"),
+        (BACKUP.read_bytes(), ""),
+    ],
+    ids=["empty", "text", "export", "cut", "whole"],
+)
+def test_a_wrong_backup_is_refused_before_the_cards_are_installed(new_clone, home, content, cause):
+    (home / "keys").write_bytes(content)
+    new_clone.blank = HOSTS
+    new_clone.make(RESTORE.replace("=keys", f"={home}/keys"))
+    assert (cause in new_clone.printed, new_clone.played) == (True, [] if cause else ["restore"])
+
+
+def test_a_letter_is_no_truth_value_on_the_command_line_either(clone):
+    assert (clone.make(RESTORE.replace("=true", "=y")), clone.played) == (1, [])
+    assert "raftpi_replace_all_keys must be true or false, not 'y'" in clone.printed

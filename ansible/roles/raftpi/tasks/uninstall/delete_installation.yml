@@ -61,4 +61,4 @@
     msg: >-
       {{ 'raftpi would be' if ansible_check_mode else 'raftpi is' }} uninstalled on {{ inventory_hostname }}.
       {{ '' if raftpi_delete_data | bool else 'Its data stays in /var/lib/raftpi; -e raftpi_delete_data=true deletes it.' }}
-      Restart the board, then delete {{ inventory_hostname }} from the inventory
+      Restart the board{{ '' if raftpi_board == 'all' else ', then delete ' ~ inventory_hostname ~ ' from the inventory' }}
