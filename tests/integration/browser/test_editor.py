@@ -155,7 +155,7 @@ def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     keyboard.press("Enter")
     expect(editor.results("committed")).to_be_focused()
     assert [one.key for one in client.list()] == [b"a row above", b"taken"]
-    dashboard.visit.ignore("404")  # the read before the new key is written
+    dashboard.visit.ignore("404")  # the key is read before it is written, and after its deletion
 
 
 def test_the_filter_finds_and_follows_keys_that_were_not_loaded(open_editor, client):

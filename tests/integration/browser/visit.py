@@ -17,6 +17,7 @@ class Visit:
     def __init__(self, browser: Browser, url: str, **options: object) -> None:
         """Open `url`; `options` are those of `Browser.new_context`."""
         self.errors: list[str] = []
+        self._ignored: list[str] = []
         self._context = browser.new_context(**options)  # type: ignore[arg-type]
         self._context.set_default_timeout(TIMEOUT_MS)
         self._context.on("request", self._check_request)
@@ -26,7 +27,11 @@ class Visit:
         self.page.goto(url)
 
     def ignore(self, text: str) -> None:
-        """Drop the errors that contain `text`, because the test itself caused them."""
+        """Drop the errors that contain `text`, because the test itself caused them.
+
+        This includes later errors of the console, which reports a failed request with a delay.
+        """
+        self._ignored.append(text)
         self.errors = [error for error in self.errors if text not in error]
 
     def close(self) -> None:
@@ -42,4 +47,6 @@ class Visit:
 
     def _check_console(self, message: ConsoleMessage) -> None:
         if message.type == "error":
-            self.errors.append(f"{message.text} ({message.location['url']})")
+            error = f"{message.text} ({message.location['url']})"
+            if not any(text in error for text in self._ignored):
+                self.errors.append(error)
