@@ -24,16 +24,16 @@ def after_playbooks(session: Session, before: Sequence[State], after: Sequence[S
     # Otherwise this is the first installation, and no other computer knows the boards.
     if session.follows_lost_cluster and earlier:
         has_new_keys = True
-    has_leader = bool(of_leader(after))
-    return [
+    lines = [
         *plan.left_to_do(after, [b for b in session.listed if b.name not in keys]),
         *old_addresses.reminders(after),
         *(line for one in current(after)[:1] for line in unfinished_upgrade(one.text("status"))),
-        *rules.NEW_KEYS * has_new_keys,
-        *[FINISH_RESTORE] * (is_restoring([one.survey for one in after]) and has_leader),
-        *session.slips,
-        *session.doubts,
     ]
+    if has_new_keys:
+        lines += rules.NEW_KEYS
+    if is_restoring([one.survey for one in after]) and of_leader(after):
+        lines.append(FINISH_RESTORE)
+    return [*lines, *session.slips, *session.doubts]
 
 
 def text(session: Session, removed_people: Collection[str]) -> str:

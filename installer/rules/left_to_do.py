@@ -41,4 +41,5 @@ def after_site(hosts: Iterable[str], hostvars: Table) -> list[str]:
     boards = [hostvars[host] for host in hosts]
     people = {name for one in boards for name in one.get("raftpi_leaving_people", [])}
     is_new = any(has_new_keys(one["raftpi_survey"], one["raftpi_node_public"]) for one in boards)
-    return after_people(people) + NEW_KEYS * is_new
+    lines = after_people(people)
+    return [*lines, *NEW_KEYS] if is_new else lines
