@@ -12,7 +12,8 @@ from installer.state import State
 
 FINISH_RESTORE = (
     "The restore is not finished. If the cluster has the keys of your backup, go on with "
-    "`make boards`, because another restore would replace newer writes."
+    "`make boards`, because another restore would replace newer writes. Otherwise run the restore "
+    "again."
 )
 
 

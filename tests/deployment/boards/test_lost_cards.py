@@ -168,6 +168,17 @@ def test_a_removal_survives_a_new_card_and_an_outdated_inventory(household):
     inventory_of(household).write_text(newest.replace(", visitor", ""))
 
 
+def test_a_restore_installs_one_new_card_beside_old_boards(household):
+    laptop, first = household.laptop, BOARDS[0]
+    laptop.run(f"{RAFTPI} put later junk")
+    household.write_card(first)
+    print(laptop.run(f"ssh-keygen -R {first.name}.local\n{RESTORE}"))
+    assert laptop.run(f"{RAFTPI} get {KEY} 2>/dev/null").strip() == "21"
+    assert "later" not in laptop.run(f"{RAFTPI} list")
+    assert_is_complete(laptop)
+    assert first.path("/etc/systemd/system/thermostat.service").exists()
+
+
 def test_an_interrupted_restore_is_followed_by_either_command(household):
     laptop = household.laptop
     lose_all_cards(household)

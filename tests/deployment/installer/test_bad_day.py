@@ -11,7 +11,9 @@ from installer.playbooks import Ansible
 from installer.rules.record import with_only_people
 from installer.rules.restore import MARK
 from raftpi.config.removed_file import removal_digest
+from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import UsageError
+from raftpi.recovery.backup_file import KeyFile, write_backup
 from tests import ROOT
 from tests.deployment.installer.boards import LAPTOP, NOW_S, board, state
 
@@ -352,3 +354,11 @@ def test_a_wrong_backup_is_refused_before_the_cards_are_installed(new_clone, hom
 def test_a_letter_is_no_truth_value_on_the_command_line_either(clone):
     assert (clone.make(RESTORE.replace("=true", "=y")), clone.played) == (1, [])
     assert "raftpi_replace_all_keys must be true or false, not 'y'" in clone.printed
+
+
+def test_a_backup_of_a_newer_level_is_refused_before_the_cards_are_installed(new_clone, home):
+    with BACKUP.open("rb") as old, (home / "keys").open("wb") as new:
+        write_backup(new, replace(KeyFile(old, "").header, level=FEATURE_LEVEL + 1), [])
+    new_clone.blank = HOSTS
+    assert (new_clone.make(RESTORE.replace("=keys", f"={home}/keys")), new_clone.played) == (1, [])
+    assert "needs a newer version of raftpi" in new_clone.printed
