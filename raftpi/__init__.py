@@ -8,7 +8,7 @@ tests use the pytest plugin `testing`. All other modules are internal:
 - the processes of a board: `daemon`, `web`, `led` and `strip`, with `transport` and `config`
 - the operator's tools: `cli`, with `doctor`, `fsck`, `recovery`, `chaos`, `demo`, `local_cluster`
 - the checks: `verification`
-- used by several of these: `access`, `formats`, `health`, `system`, `text` and `values`
+- used by several of these: `formats`, `health`, `rights`, `system` and `text`
 
 docs/ARCHITECTURE.md describes them, and pyproject.toml says which may import which.
 

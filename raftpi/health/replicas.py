@@ -1,7 +1,7 @@
 """The result of comparing the keys of all replicas: which ones differ, and what to do then.
 
 A bit that flips in memory changes one replica, and its next snapshot has valid checksums.
-`client/core/comparison.py` reads the keys.
+`client/core/cluster/comparison.py` reads the keys.
 """
 
 from collections.abc import Collection, Mapping, Sequence

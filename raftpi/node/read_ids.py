@@ -5,7 +5,7 @@ Queries and held commands wait in `reads.PendingReads`, on any node. Watches and
 `rounds.ConfirmedRounds`, because they need a leader, and a round of heartbeats in every case.
 """
 
-PROBE_ID = 0  # a single id, which the algorithm never sees: `leader_probe.py`
+PROBE_ID = 0  # a single id, which the algorithm never sees: `peers/leader_probe.py`
 QUERY_READ_ID = 1
 COMMIT_READ_ID = 1 << 59  # a single id, with which a follower asks for commit indexes
 WATCH_READ_ID = 1 << 60

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 
-from raftpi.client.core.caller import FOREVER_US
+from raftpi.client.core.routing.caller import FOREVER_US
 from raftpi.errors import Unavailable
 from raftpi.system.durations import rounded_number
 

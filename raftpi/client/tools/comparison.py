@@ -1,7 +1,7 @@
 """Compare the keys of all replicas with a client."""
 
 from raftpi.client.client import Client
-from raftpi.client.core import comparison
+from raftpi.client.core.cluster import comparison
 from raftpi.health.replicas import Comparison
 
 

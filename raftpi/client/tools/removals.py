@@ -1,7 +1,7 @@
 """Which client keys and tokens a node knows to be removed."""
 
 from raftpi.client.async_client import AsyncClient
-from raftpi.client.core import cluster_calls
+from raftpi.client.core.cluster import cluster_calls
 from raftpi.transport.client_protocol import RemovalsRequest
 
 

@@ -29,7 +29,7 @@ TESTS = (
     "tests/unit/storage",
     "tests/unit/kv",
     "tests/unit/fsck",
-    "tests/unit/client/test_lists.py",
+    "tests/unit/client/core/test_lists.py",
     "tests/unit/verification/sim/test_renewals.py",
     "tests/unit/verification/sim/test_reference_state.py",
 )

@@ -1,6 +1,6 @@
 """The size of the history, of a revert, and of an answer over HTTP.
 
-They are tried in tests/unit/kv/test_history.py and tests/unit/client/test_history.py.
+They are tried in tests/unit/kv/test_history.py and tests/unit/client/core/history/test_history.py.
 """
 
 from raftpi.coordination import TRANSACTION_COUNT

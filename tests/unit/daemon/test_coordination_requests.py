@@ -31,7 +31,7 @@ from raftpi.transport.client_protocol import (
 from raftpi.verification.sim.cluster import VirtualCluster
 from tests.support.request_frames import frame_for
 from tests.unit.daemon.test_client_api import Front
-from tests.unit.node.coordination import new_cluster
+from tests.unit.node.coordination.cluster import new_cluster
 
 
 def new_front(seed: int) -> Front:

@@ -6,7 +6,7 @@ from raftpi.command import Put
 from raftpi.coordination import EndLease, Lock, NoLease
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node.failed_entry import EntryFailed
-from tests.unit.node.coordination import Session, new_cluster
+from tests.unit.node.coordination.cluster import Session, new_cluster
 
 
 @pytest.mark.parametrize("command", [Lock(name=b"l", lease=0), EndLease(lease=0, by_owner=False)])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftpi.client.core import comparison
+from raftpi.client.core.cluster import comparison
 from raftpi.errors import UsageError
 from raftpi.verification.sim.plan import PlanOverrides, command_for
 from raftpi.verification.sim.run import run_seed

@@ -19,7 +19,7 @@ from raftpi.verification.sim.coordination_checks import CoordinationChecks
 from raftpi.verification.sim.node_driver import DIRECTORY, CodeUnderTest
 from raftpi.verification.sim.virtual_time import DriftingClock, SeededRandom
 from tests.support.soak import soak_size
-from tests.unit.node.coordination import Session, call, renew
+from tests.unit.node.coordination.cluster import Session, call, renew
 
 MINUTE_US = 60_000_000
 TIMING = Timing(heartbeat_us=20_000_000, election_min_us=MINUTE_US, election_max_us=2 * MINUTE_US)

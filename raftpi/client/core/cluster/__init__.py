@@ -1,0 +1,1 @@
+"""The cluster's status and members, and requests to single nodes."""

@@ -1,0 +1,1 @@
+"""The history of keys: reading it, reverting to a revision, and forgetting."""

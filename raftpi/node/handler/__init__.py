@@ -1,0 +1,1 @@
+"""Turns the frames of clients into calls of a `Node`, and its outcomes into replies."""
