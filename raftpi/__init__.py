@@ -15,4 +15,4 @@ docs/ARCHITECTURE.md describes them, and pyproject.toml says which may import wh
 PYTEST_DONT_REWRITE: without this word, pytest warns if raftpi was imported before its plugin.
 """
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"

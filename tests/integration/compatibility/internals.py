@@ -13,6 +13,7 @@ from typing import Any, get_args
 from prometheus_client.core import Metric
 
 from installer import access, rebuild
+from raftpi.attribution import pack_attribution, pack_date, pack_key, unpack_attribution
 from raftpi.cli.arguments import build
 from raftpi.cli.commands.status import StatusView, WearView
 from raftpi.cli.connection import ClusterEndpoints, NodeEndpoint
@@ -22,6 +23,18 @@ from raftpi.config.schema import KEYS
 from raftpi.coordination import is_extended
 from raftpi.formats.entry_codec import pack_payload, unpack_entry
 from raftpi.fsck.held_state import read_held_state
+from raftpi.history import (
+    KINDS,
+    ChangeKind,
+    ReadChangedKeys,
+    ReadHistory,
+    pack_changed_keys,
+    pack_history_page,
+    pack_history_query,
+    unpack_changed_keys,
+    unpack_history_page,
+    unpack_history_query,
+)
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.kv.validation import MachineSettings, pack_settings, unpack_settings
 from raftpi.raft.bootstrap import cluster_id_of, settings_digest
@@ -81,6 +94,7 @@ from raftpi.transport.client_protocol import (
     pack_request,
     pack_stream_reply,
     pack_success_reply,
+    unpack_frequent_requests,
     unpack_held_log,
     unpack_reply,
     unpack_request,
@@ -160,6 +174,8 @@ PARTS: dict[str, type] = {
     "snapshot": SnapshotMeta,
     "part of a log": HeldLog,
     "machine settings": MachineSettings,
+    "read history": ReadHistory,
+    "read changed keys": ReadChangedKeys,
 }
 ENTRY_KINDS = {
     "no-op": EntryKind.NOOP,
@@ -199,6 +215,55 @@ def _unpack_in_cluster(data: bytes) -> Any:
     return request if addressee is Addressee.OWN else None
 
 
+def _pack_for_somebody(sample: tuple[Any, bytes]) -> set[bytes]:
+    request, acts_for = sample
+    return {with_cluster_id(pack_request(request), CLUSTER_ID, acts_for)}
+
+
+def _unpack_for_somebody(data: bytes) -> tuple[Any, bytes]:
+    [(*_, acts_for)] = unpack_frequent_requests([data], CLUSTER_ID)
+    return _unpack_in_cluster(data), acts_for
+
+
+def _attribution(
+    time_s: int | None, is_synchronised: bool, key: str, is_admin: bool, acts_for: str
+) -> bytes:
+    date = pack_date(time_s or 0, is_synchronised)
+    return pack_attribution(date, pack_key(key, is_admin), acts_for.encode())
+
+
+def _unpack_attribution(data: bytes) -> Any:
+    time_s, is_synchronised, author = unpack_attribution(data)
+    return time_s, is_synchronised, author.key, author.is_admin, author.acts_for
+
+
+def _pack_history_page(sample: Any) -> set[bytes]:
+    (revision, complete_after, limit_bytes, has_more), key_row, forget = sample
+    key, present, value, changes = key_row
+    by = _attribution(1_763_000_000, True, "anna", True, "")
+    rows = [(at, KINDS.index(ChangeKind(kind)), by, old) for at, kind, old in changes]
+    packed = pack_history_page(
+        revision=revision,
+        complete_after=complete_after,
+        transaction_bytes=limit_bytes,
+        keys=[(key, present, False, value, rows)],
+        forgets=[(*forget, by)],
+        has_more=has_more,
+    )
+    return {packed}
+
+
+def _unpack_history_page(data: bytes) -> Any:
+    page = unpack_history_page(data)
+    [key], [forget] = page.keys, page.forgotten
+    changes = tuple((one.revision, one.kind.value, one.old_value) for one in key.changes)
+    return (
+        (page.revision, page.complete_after, page.transaction_bytes, page.has_more),
+        (key.key, key.revision, key.changes[-1].value, changes),
+        (forget.name, forget.is_prefix, forget.revision),
+    )
+
+
 def _pack_reply(reply: Any) -> set[bytes]:
     packed = {pack_reply(reply)}
     if isinstance(reply, SuccessReply):
@@ -222,10 +287,15 @@ CODECS: dict[str, tuple[Callable[[Any], set[bytes]], Callable[[bytes], Any]]] = 
     "messages between nodes": (_pack_message, _unpack_message),
     "requests": (lambda request: {pack_request(request)}, unpack_request),
     "requests for a cluster": (_pack_with_cluster_id, _unpack_in_cluster),
+    "requests for somebody": (_pack_for_somebody, _unpack_for_somebody),
     "replies": (_pack_reply, unpack_reply),
     "parts of a log": (lambda held: {pack_held_log(held)}, unpack_held_log),
     "log entries": (_pack_entry, _unpack_entry),
     "machine settings": (lambda settings: {pack_settings(settings)}, unpack_settings),
+    "attributions": (lambda fields: {_attribution(*fields)}, _unpack_attribution),
+    "queries for the history": (lambda query: {pack_history_query(query)}, unpack_history_query),
+    "pages of the history": (_pack_history_page, _unpack_history_page),
+    "changed keys": (lambda keys: {pack_changed_keys(keys)}, unpack_changed_keys),
 }
 
 

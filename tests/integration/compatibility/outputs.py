@@ -31,7 +31,8 @@ def outputs() -> dict[str, Any]:
     """Return the fields of each document, from the cluster in RAFTPI_DIR, which needs --chaos."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        documents = [*_of_keys(folder), *_of_locks(), *_of_http(), *_of_the_cluster(folder)]
+        documents = [*_of_keys(folder), *_of_history(folder), *_of_locks(), *_of_http()]
+        documents += _of_the_cluster(folder)
     metrics = describe_metrics(text_string_to_metric_families(text_of("GET", "/metrics")))
     return {
         "json": {name: describe_json(document) for name, document in documents},
@@ -65,6 +66,22 @@ def _of_keys(folder: Path) -> Documents:
     yield _command("restore --prefix json/", folder / "backup.jsonl.gz")
     yield _command("import", given='{"key": "json/d", "value": "4"}')
     yield _command("delete --prefix", "json/")
+
+
+def _of_history(folder: Path) -> Documents:
+    site = folder / "site"
+    site.mkdir()
+    (site / "mode").write_text("eco")
+    yield _command("import --prefix site/ --dry-run", site)
+    yield _command("import --prefix site/", site)
+    yield _command("forget", "site/mode")
+    for value in ("boost", "off"):
+        command("put", "site/mode", value)
+    yield _command("revert", "site/mode")
+    yield _request("POST /v1/revert/site/mode")
+    yield _command("history", "site/mode")
+    yield _request("GET /v1/history/site/mode")
+    yield _request("POST /v1/forget?prefix=site/")
 
 
 def _of_locks() -> Documents:

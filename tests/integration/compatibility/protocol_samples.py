@@ -280,6 +280,7 @@ REQUESTS_FOR_A_CLUSTER = {
     name: REQUESTS[name]
     for name in ("submit", "ask", "renew", "watch", "watch, as a stream", "change members, add")
 }
+REQUESTS_FOR_SOMEBODY = {"submit": (REQUESTS["submit"], "user jürgen".encode())}
 
 REPLIES: dict[str, object] = {
     "discovery": make(
@@ -382,6 +383,43 @@ PARTS_OF_A_LOG: dict[str, object] = {
         entries=((5, 1, b""), (6, 1, b"set"), (7, 2, ANY_BYTES)),
     ),
     "no entries": make("part of a log", cluster_id=0, first_index=1, last_index=0, entries=()),
+}
+
+HISTORY_QUERIES: dict[str, object] = {
+    "a key": make("read history", prefix=ANY_BYTES, exact=True),
+    "a later page": make(
+        "read history", prefix=b"room/", exact=False, after_key=b"room/a", after=70_000
+    ),
+    "changed keys": make("read changed keys", revision=LARGE, prefixes=(b"room/", b"mode")),
+}
+CHANGED_KEYS: dict[str, object] = {"two keys": (b"mode", ANY_BYTES), "no keys": ()}
+# The time, whether the clock was synchronised, the client key, whether that is an admin key, and
+# for whom it acts.
+ATTRIBUTIONS: dict[str, object] = {
+    "every field": (1_763_000_000, True, "küche", True, "token carla"),
+    "unknown": (None, False, "", False, ""),
+}
+# Its revision, `complete_after`, the limit of a transaction, and whether more pages follow. Then a
+# key with its revision, value and changes, and a forget. A change is a revision, the name of its
+# kind, and the old value.
+HISTORY_PAGES: dict[str, object] = {
+    "every kind of change": (
+        (LARGE, 4, 65_536, True),
+        (
+            b"mode",
+            70_000,
+            ANY_BYTES,
+            (
+                (5, "created", None),
+                (6, "deleted", b"eco"),
+                (7, "created", None),
+                (8, "got_ttl", b""),
+                (9, "lost_ttl", None),
+                (70_000, "changed", b"boost"),
+            ),
+        ),
+        (b"room/", True, 4),
+    )
 }
 
 MACHINE_SETTINGS: dict[str, object] = {

@@ -25,6 +25,7 @@ from raftpi.coordination import (
     EndLease,
     ExpireLeases,
     ExtendedCommand,
+    Forget,
     KeyChange,
     LeasedKey,
     LeaseState,
@@ -123,6 +124,8 @@ EXTENDED_COMMANDS: dict[str, tuple[Stamp | None, ExtendedCommand]] = {
     "renewal notice": (None, ExpireLeases(term=0, leases=(5, 70_000))),
     "expire leases": (None, ExpireLeases(term=4, leases=(5, 70_000))),
     "raise level": (None, RaiseLevel(level=2)),
+    "forget a key": (STAMP, Forget(name=ANY_BYTES)),
+    "forget a prefix": (STAMP, Forget(name=b"room/", is_prefix=True)),
 }
 EXTENDED_RESULTS: dict[str, object] = {
     "changed": Changed(revision=70_000, count=3, ttl_ms=10_000),
@@ -308,6 +311,7 @@ FULL_STATUS = NodeStatus(
     has_caught_up=True,
     commit_wait_us=31_000_000,
     certificate_life_us=90_000,
+    value_limit_bytes=65_536,
 )
 BARE_STATUS = NodeStatus(
     id=1,

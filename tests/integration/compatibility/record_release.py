@@ -13,19 +13,23 @@ It writes the JSON documents, and this stored data, unless that exists. The keys
 
 - cluster.zip: a node with snapshots, a log, leases and locks
 - backup.jsonl.gz, export.jsonl: three keys of that cluster. From 0.10.0 on, the backup also has the
-  key with a TTL
+  key with a TTL, and from 0.11.0 on, the export does too
 - keys.zip: the key of a client, its trusted.toml, and a token of the gateway
 
 A release that stores something new also gets a file with that, made once with its commands:
 
 - access.zip: settings, keys, rights and tokens of a single node, and a backup
+- clones.zip: a home directory with two clusters, and the clone of each with its notes. The
+  release's installer has written them for the stand-in boards of its tests
 - firmware.zip: settings and flash of three members
+- followed.zip: a single node, and two directories that follow a prefix. Keys have changed since.
+  The command of `interrupted` ended before it moved the files of a revision into their places
 - inventory.json: the boards' copy of an inventory that sets every variable, from the role's filter
 - monitored.zip: a cluster of three with its keys, known addresses, ages of leases, damage that the
   scrub has found, and the state of the notifier
 - program/: a cluster of three with a backup and an export, which its program.py opens. The node pi3
-  has no snapshot, and applies a deletion of the empty prefix. The program of 70bb7452 has only what
-  its manual adds to that of 55bb5ae3
+  has no snapshot, and applies a deletion of the empty prefix. A later program has only what its
+  manual adds to that of the release before. The cluster of 88fb47fb also has a history
 - removed.zip: a removed.txt with a client key and a token, and the heard-removals of another node
 - restored.zip: a cluster of three that was restored from a backup. That of 9fcdb11e then changed
   its timing, so its settings name another one than its log

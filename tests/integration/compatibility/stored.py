@@ -55,7 +55,7 @@ def extract(archive: str, folder: Path) -> None:
     commit, name = archive.split("/")
     with zipfile.ZipFile(folder_of(commit) / f"{name}.zip") as files:
         files.extractall(folder)
-    for path in (*folder.rglob("*.toml"), *folder.rglob("cluster.json")):
+    for path in (*folder.rglob("*.toml"), *folder.rglob("*cluster.json")):
         path.write_bytes(path.read_bytes().replace(b"@DIR@", bytes(folder)))
     for pattern, mode in MODES.items():
         for path in folder.rglob(pattern):
