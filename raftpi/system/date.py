@@ -2,13 +2,12 @@
 
 import ctypes
 import time
-from pathlib import Path
+from collections.abc import Callable
+from functools import cache
 from typing import NamedTuple
 
 # The kernel reports this error for a clock that nobody corrects. `timedatectl` has the same rule.
 UNSYNCHRONISED_ERROR_US = 16_000_000
-# See systemd-timesyncd(8). Our units have ProtectClock=yes, which also forbids asking the kernel.
-TIMESYNCD_FILE = Path("/run/systemd/timesync/synchronized")
 
 
 class Date(NamedTuple):
@@ -31,13 +30,22 @@ class _Timex(ctypes.Structure):
 
 
 def current_date() -> Date:
-    """Return the date. It may be wrong by years unless it is synchronised."""
+    """Return the date. It may be wrong by years unless it is synchronised.
+
+    The kernel counts its clock as synchronised for about nine hours after the last correction. If
+    the kernel cannot be asked, the date is not synchronised.
+    """
     return Date(time.time(), _is_synchronised())  # noqa: TID251
 
 
 def _is_synchronised() -> bool:
     state = _Timex()
-    ask = getattr(ctypes.CDLL(None), "ntp_adjtime", None)  # musl lacks it
+    ask = _ntp_adjtime()
     if ask is None or ask(ctypes.byref(state)) < 0:
-        return TIMESYNCD_FILE.exists()
+        return False
     return bool(state.maxerror < UNSYNCHRONISED_ERROR_US)
+
+
+@cache  # each CDLL creates a class, which only the garbage collector can free
+def _ntp_adjtime() -> Callable[[object], int] | None:
+    return getattr(ctypes.CDLL(None), "ntp_adjtime", None)  # musl lacks it

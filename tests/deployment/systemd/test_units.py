@@ -53,6 +53,13 @@ WAITS_FOR_A_PERSON = {
 CARD_STALL_S = 7
 
 
+def allowed_again(unit):
+    """Return the system calls that a unit allows after it has forbidden the privileged ones."""
+    lines = unit.all("SystemCallFilter")
+    assert lines[:2] == ["@system-service", "~@privileged @resources"]
+    return set(" ".join(lines[2:]).split())
+
+
 @pytest.fixture
 def daemon() -> Unit:
     return read_unit(DAEMON)
@@ -239,7 +246,7 @@ def test_the_backup_uses_the_configuration_and_cannot_read_data_or_keys(daemon: 
     [directory] = [key for key in KEYS if key.path == "backup.directory"]
     assert f"/var/lib/{backup.one('StateDirectory')}`" in directory.doc
     assert set(backup.all("InaccessiblePaths")) == {"-/etc/raftpi/keys", "-/var/lib/raftpi"}
-    assert backup.all("SystemCallFilter")[-1] == "sched_setscheduler"
+    assert "sched_setscheduler" in allowed_again(backup)
 
 
 # --- users, directories and permissions --------------------------------------------------------
@@ -308,8 +315,17 @@ def test_the_strip_service_is_stopped_at_a_shutdown() -> None:
     assert read_unit(STRIP).all("DefaultDependencies", "Unit") == []
 
 
+@pytest.mark.parametrize("path", [DAEMON, BACKUP], ids=["daemon", "backup"])
+def test_a_unit_that_dates_data_can_read_the_state_of_the_clock_but_not_set_it(path):
+    unit = read_unit(path)
+    assert unit.all("ProtectClock") == []
+    assert allowed_again(unit) == {"sched_setscheduler", "clock_adjtime", "clock_adjtime64"}
+    assert (unit.one("CapabilityBoundingSet"), unit.one("NoNewPrivileges")) == ("", "yes")
+    assert (unit.one("PrivateDevices"), unit.all("DeviceAllow")) == ("yes", [])
+
+
 def test_libzmq_has_the_permissions_that_it_needs(unit: Unit, daemon: Unit) -> None:
-    assert unit.all("SystemCallFilter")[-1] == "sched_setscheduler"
+    assert "sched_setscheduler" in allowed_again(unit)
     assert "AF_NETLINK" in daemon.words("RestrictAddressFamilies")
 
 
