@@ -16,15 +16,19 @@ def acts_for() -> bytes:
 
 @lru_cache(maxsize=1)
 def _unix_user(uid: int) -> bytes:
-    """Return "user NAME". With sudo, that is the person who has called it."""
-    name = os.environ.get("SUDO_USER") if uid == 0 else None
-    return os.fsencode(f"user {name or _name_of(uid)}")
+    """Return "user NAME". With sudo, also with `sudo -u`, that is the person who has called it."""
+    return os.fsencode(f"user {os.environ.get('SUDO_USER') or _name_of(uid)}")
 
 
 def _name_of(uid: int) -> str:
+    """Return the name of the account, or else $USER, or else the number.
+
+    A service with DynamicUser=yes is not in /etc/passwd, but systemd sets $USER. The account comes
+    first, because $USER stays the same when a program changes its user.
+    """
     try:
         import pwd
 
         return pwd.getpwuid(uid).pw_name
     except (ImportError, KeyError):  # a browser has no users, and a container may have no names
-        return str(uid)
+        return os.environ.get("USER") or str(uid)

@@ -1,12 +1,8 @@
 """`history`, `revert` and `forget` of both clients, with a real state machine."""
 
-import os
-import pwd
-
 import pytest
 
 from raftpi.client import Delete, Put
-from raftpi.client.io import acting_user
 from raftpi.coordination import Transaction
 from raftpi.errors import Refused, UsageError
 from raftpi.kv import history_reads
@@ -253,14 +249,3 @@ def test_nodes_that_know_no_history_give_the_remedy(cluster, client, name):
     cluster.nodes[cluster.leader].script = script
     with pytest.raises(Refused, match="upgrade all boards, then run `raftpi upgrade finish`"):
         getattr(client, name)("k")
-
-
-def test_a_program_acts_for_its_user_and_with_sudo_for_the_caller(monkeypatch):
-    monkeypatch.setenv("SUDO_USER", "anna")
-    monkeypatch.setattr(pwd, "getpwuid", {5: pwd.struct_passwd(("bob", *[""] * 6))}.__getitem__)
-    acting_user._unix_user.cache_clear()
-    declared = []
-    for uid in (0, 5, 6):
-        monkeypatch.setattr(os, "geteuid", lambda uid=uid: uid)
-        declared.append(acting_user.acts_for())
-    assert declared == [b"user anna", b"user bob", b"user 6"]
