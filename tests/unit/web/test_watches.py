@@ -26,6 +26,7 @@ from raftpi.web.large_bodies import DOWNLOADS_BYTES, SMALL_BYTES
 from raftpi.web.live_data import ROW_COUNT, LiveTable
 from tests.support import fake_node
 from tests.support.fake_cluster import FakeClient, FakeCluster
+from tests.support.instant_loop import instantly
 from tests.unit.web.asgi import scope_of
 
 
@@ -76,11 +77,14 @@ class Caller:
 
 
 def run(cluster: FakeCluster, scenario: Callable[[Starlette, FakeClient], Awaitable[None]]) -> None:
+    """Run on virtual time, so that the work of the scenario uses up no timeout."""
+
+    @instantly
     async def run_with_application() -> None:
         async with asyncio.timeout(20):
             await scenario(make_application(cluster.gateway), cluster.client)
 
-    asyncio.run(run_with_application())
+    run_with_application()
 
 
 def forget_history(client: FakeClient) -> None:
