@@ -10,13 +10,16 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+LONG_TIMEOUT_HEARTBEAT_COUNT = 6
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
     """Heartbeat interval and election timeout range, in microseconds.
 
-    The election timeout is random, from `election_min_us` to `election_max_us` (paper 5.2). Raises
-    ValueError if the interval and the range do not fit together.
+    The election timeout is random, from `election_min_us` to `election_max_us` (paper 5.2), but see
+    `roles.reset_leader_deadline`. Raises ValueError if the interval and the range do not fit
+    together.
     """
 
     heartbeat_us: int
@@ -28,6 +31,11 @@ class Timing:
             raise ValueError(
                 "timing must satisfy 0 < 2 * heartbeat_us <= election_min_us <= election_max_us"
             )
+
+    @property
+    def has_long_timeout(self) -> bool:
+        """Whether even the shortest election timeout outlasts a leader that only stalls."""
+        return self.election_min_us >= LONG_TIMEOUT_HEARTBEAT_COUNT * self.heartbeat_us
 
 
 # The profiles that a configuration file can name. `wifi` allows for the power-save mode of a

@@ -23,27 +23,62 @@ from raftpi.raft.state import ReplicaState
 
 def on_election_timeout(state: ReplicaState) -> None:
     """Start a pre-vote when the election timeout expires (thesis 9.6)."""
-    if not state.may_campaign or state.doubt_id != 0 or not health.disk_allows_campaign(state):
+    if _may_ask_for_votes(state):
+        start_pre_vote(state)
+    else:
         roles.reset_election_deadline(state)
-        return
-    start_pre_vote(state)
+    if state.timing.has_long_timeout:
+        _answer_refused_pre_vote(state, state.timers.leader_contact_us)
 
 
 def start_pre_vote(state: ReplicaState) -> None:
     """Become a pre-candidate, and ask all other voters."""
     roles.become_pre_candidate(state)
     state.pre_vote_count += 1
-    for peer in _other_voters(state):
-        state.send(
-            RequestPreVote(
-                sender=state.replica_id,
-                receiver=peer,
-                term=state.current_term + 1,
-                last_log_index=state.log.last_index,
-                last_log_term=state.log.last_term,
-            )
-        )
+    request_votes(state)
     _count_pre_votes(state)
+
+
+def request_votes(state: ReplicaState) -> None:
+    """Ask each voter that has not answered yet for its pre-vote, or for its vote."""
+    state.timers.heartbeat_us = state.now_us + state.timing.heartbeat_us
+    for peer in state.cluster.voters():
+        if peer in state.votes:
+            continue
+        if state.role is Role.PRE_CANDIDATE:
+            state.send(
+                RequestPreVote(
+                    sender=state.replica_id,
+                    receiver=peer,
+                    term=state.current_term + 1,
+                    last_log_index=state.log.last_index,
+                    last_log_term=state.log.last_term,
+                )
+            )
+        else:
+            state.send_after_persist(
+                RequestVote(
+                    sender=state.replica_id,
+                    receiver=peer,
+                    term=state.current_term,
+                    last_log_index=state.log.last_index,
+                    last_log_term=state.log.last_term,
+                    leadership_transfer=state.is_successor,
+                )
+            )
+
+
+def repeats_requests(state: ReplicaState) -> bool:
+    """Return whether `request_votes` is due again after each heartbeat interval.
+
+    Otherwise one lost message would cost a whole timeout. A replica has asked for votes if it
+    counts its own.
+    """
+    return (
+        state.replica_id in state.votes
+        and state.timing.has_long_timeout
+        and _may_ask_for_votes(state)
+    )
 
 
 def on_own_vote_durable(state: ReplicaState) -> None:
@@ -59,17 +94,7 @@ def on_own_vote_durable(state: ReplicaState) -> None:
         return
     state.votes[state.replica_id] = True
     roles.reset_election_deadline(state)
-    for peer in _other_voters(state):
-        state.send_after_persist(
-            RequestVote(
-                sender=state.replica_id,
-                receiver=peer,
-                term=state.current_term,
-                last_log_index=state.log.last_index,
-                last_log_term=state.log.last_term,
-                leadership_transfer=state.is_successor,
-            )
-        )
+    request_votes(state)
     _count_votes(state)
 
 
@@ -174,14 +199,18 @@ def on_connection_lost(state: ReplicaState, peer: int) -> None:
     hinted_us = state.now_us + state.random_us(0, longest_us)
     if state.timers.election_us is None or hinted_us < state.timers.election_us:
         state.timers.election_us = hinted_us
-    # Another follower may have noticed the loss a moment earlier, and was refused. Answer it again.
+    _answer_refused_pre_vote(state, state.now_us - state.limits.hint_retry_us)
+
+
+def _may_ask_for_votes(state: ReplicaState) -> bool:
+    return state.may_campaign and state.doubt_id == 0 and health.disk_allows_campaign(state)
+
+
+def _answer_refused_pre_vote(state: ReplicaState, after_us: int) -> None:
+    """Answer a follower again that has missed the leader a moment earlier, and was refused."""
     refused, state.refused_pre_vote = state.refused_pre_vote, None
-    if refused is not None and state.now_us - refused[0] < state.limits.hint_retry_us:
+    if refused is not None and refused[0] > after_us:
         on_request_pre_vote(state, refused[1])
-
-
-def _other_voters(state: ReplicaState) -> tuple[int, ...]:
-    return tuple(voter for voter in state.cluster.voters() if voter != state.replica_id)
 
 
 def _count_pre_votes(state: ReplicaState) -> None:

@@ -29,10 +29,12 @@ class DiskCapacity(Enum):
 
 
 class Timer(Enum):
-    """The timer that has expired: ELECTION, or one of the other three if the replica leads."""
+    """The timer that has expired. The last three are those of a leader."""
 
     # No leader was active, or no candidate won, within the election timeout (paper 5.2).
     ELECTION = "election"
+    # A pre-candidate or candidate asks the voters again that have not answered.
+    REQUESTS = "requests"
     # The next round of heartbeats is due.
     HEARTBEAT = "heartbeat"
     # Check-quorum is due: does a quorum still answer (thesis 6.2)?

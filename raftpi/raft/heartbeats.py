@@ -176,7 +176,7 @@ def accept_leader(state: ReplicaState, leader_id: int) -> bool:
     if state.role is not Role.FOLLOWER or state.leader_id == 0:
         roles.become_follower(state, state.current_term, leader_id)
     else:
-        roles.reset_election_deadline(state)
+        roles.reset_leader_deadline(state)
     return True
 
 

@@ -123,8 +123,10 @@ class Raft:
         state = self.state
         timers = state.timers
         if state.role is not Role.LEADER:
-            is_due = timers.election_us is not None and now_us >= timers.election_us
-            return Timer.ELECTION if is_due else None
+            if timers.election_us is not None and now_us >= timers.election_us:
+                return Timer.ELECTION
+            is_due = election.repeats_requests(state) and now_us >= timers.heartbeat_us
+            return Timer.REQUESTS if is_due else None
         if now_us >= timers.quorum_us:
             return Timer.QUORUM
         if state.leadership.transfer_target != 0 and now_us >= timers.transfer_us:
@@ -136,6 +138,8 @@ class Raft:
         state = self.state
         timers = state.timers
         if state.role is not Role.LEADER:
+            if timers.election_us is not None and election.repeats_requests(state):
+                return min(timers.election_us, timers.heartbeat_us)
             return timers.election_us
         deadline_us = min(timers.heartbeat_us, timers.quorum_us)
         if state.leadership.transfer_target != 0:
@@ -195,6 +199,8 @@ class Raft:
 def _on_timer(state: ReplicaState, timer: Timer) -> None:
     if timer is Timer.ELECTION:
         election.on_election_timeout(state)
+    elif timer is Timer.REQUESTS:
+        election.request_votes(state)
     elif timer is Timer.HEARTBEAT:
         heartbeats.broadcast(state)
     elif timer is Timer.QUORUM:

@@ -239,6 +239,7 @@ class Timers:
     """When each timer expires, and when the last message of a leader arrived.
 
     `election_us` is None for a leader, and for a candidate until its own vote is durable.
+    `heartbeat_us` is also when a pre-candidate or candidate repeats its requests.
     """
 
     def __init__(self, *, now_us: int) -> None:

@@ -6,6 +6,7 @@ Automatic actions, such as the end of a write, can always happen.
 
 from collections.abc import Iterator, Sequence
 
+from raftpi.raft.election import repeats_requests
 from raftpi.raft.events import DiskCapacity
 from raftpi.raft.ready import Role
 from raftpi.raft.state import ReplicaState
@@ -29,6 +30,7 @@ INTERVENTIONS = (
     "read overdue",
     "propose",
     "election timeout",
+    "repeat requests",
     "heartbeat",
     "no quorum",
     "connection lost",
@@ -78,6 +80,8 @@ def _non_leader_actions(state: ReplicaState, rules: Rules) -> Iterator[Action]:
     is_due = election_us is not None and (not rules.has_clock or election_us <= NOW_US)
     if is_due and state.may_campaign:
         yield ("election timeout",)
+    if repeats_requests(state):
+        yield ("repeat requests",)
     if state.leader_id != 0:
         yield ("connection lost", state.leader_id)
     if state.reads.forwarded:

@@ -24,6 +24,7 @@ WORDS = {
     "read overdue": "has waited for a read index for a heartbeat interval",
     "propose": "a client writes",
     "election timeout": "election timeout",
+    "repeat requests": "asks the silent voters again",
     "heartbeat": "heartbeat timer",
     "no quorum": "no quorum has answered for an election timeout",
     "connection lost": "the connection to pi{} drops",

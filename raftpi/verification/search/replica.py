@@ -324,6 +324,7 @@ class ReplicaStep:
 
 TIMERS = {
     "election timeout": Timer.ELECTION,
+    "repeat requests": Timer.REQUESTS,
     "heartbeat": Timer.HEARTBEAT,
     "transfer timeout": Timer.TRANSFER,
 }
@@ -404,8 +405,9 @@ def _normalize_times(state: ReplicaState, *, has_clock: bool) -> None:
         timers.leader_contact_us = NOW_US
     timers.leader_contact_us = max(oldest_us, timers.leader_contact_us)
     if timers.election_us is not None:
-        # The earliest possible time. A granted vote delays the timer, but no lease relies on that.
-        timers.election_us = timers.leader_contact_us + timeout_us
+        # A granted vote delays the timer, but no lease relies on that. An earlier timer is a bug.
+        latest_us = timers.leader_contact_us + timeout_us
+        timers.election_us = max(NOW_US, min(timers.election_us, latest_us))
     if leadership.lease_start_us != -1:
         leadership.lease_start_us = max(oldest_us, leadership.lease_start_us)
     leadership.round_sent_us = {

@@ -5,8 +5,15 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import combinations
 
+from raftpi.raft.configuration import PROFILES
 from raftpi.raft.events import DiskCapacity
-from raftpi.raft.messages import Heartbeat, HeartbeatResponse, InstallSnapshot, RequestReadIndex
+from raftpi.raft.messages import (
+    AppendEntries,
+    Heartbeat,
+    HeartbeatResponse,
+    InstallSnapshot,
+    RequestReadIndex,
+)
 from raftpi.raft.ready import Role
 from raftpi.verification.search.actions import INTERVENTIONS
 from raftpi.verification.search.replica import Rules
@@ -494,6 +501,27 @@ SCENARIOS: dict[str, Scenario] = {
             lost=(RequestReadIndex,),
             lease_reads=True,
             rules=CLOCK,
+        ),
+    ),
+    "lease-long-timeout": Scenario(
+        description="a leader reads by its lease while the shortest timeout of Wi-Fi replaces it",
+        start=elected,
+        setting=Setting(
+            interventions=ELECTION | {"read": 1, "repeat requests": 1},
+            lost=(RequestReadIndex,),
+            lease_reads=True,
+            timing=PROFILES["wifi"],
+            rules=CLOCK,
+        ),
+    ),
+    "repeated-requests": Scenario(
+        description="a candidate repeats its requests while another one asks, and writes take time",
+        start=new_cluster,
+        setting=Setting(
+            interventions={"election timeout": 2, "repeat requests": 1},
+            lost=(*HEARTBEATS, AppendEntries),
+            timing=PROFILES["wifi"],
+            rules=WRITES_TAKE_TIME,
         ),
     ),
     "lease-transfer": Scenario(

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 
 from raftpi.raft.bootstrap import bootstrap_entry
-from raftpi.raft.configuration import PROFILES, Configuration, Member
+from raftpi.raft.configuration import PROFILES, Configuration, Member, Timing
 from raftpi.raft.driver import Driver
 from raftpi.raft.invariants import InvariantError
 from raftpi.raft.log import LogEntry
@@ -67,6 +67,7 @@ class Setting:
     rules: Rules = field(default_factory=Rules)
     lost: tuple[type, ...] = ()
     lease_reads: bool = False
+    timing: Timing = PROFILES["wired"]
     # With False, no message is dropped, except notices of a newer term.
     forgets_messages: bool = True
 
@@ -149,7 +150,7 @@ class StateSpace:
             Configuration(
                 cluster_id=7,
                 members=tuple(members),
-                timing=PROFILES["wired"],
+                timing=self.setting.timing,
                 lease_reads=self.setting.lease_reads,
             )
         )
