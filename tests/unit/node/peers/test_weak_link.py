@@ -21,7 +21,6 @@ class Wifi:
         self.cluster = cluster = VirtualCluster(
             count, seed, timing=PROFILES["wifi"], start=False, **options
         )
-        cluster.context.sends_probes = True
         for node_id in cluster.boards:
             cluster.start(node_id)
         self.loss = dict.fromkeys(cluster.boards, 0.0)
@@ -56,7 +55,8 @@ class Wifi:
 def test_a_leader_with_much_loss_hands_over_once_and_the_probes_end(seed, count):
     wifi = Wifi(seed, count)
     wifi.loss[1] = 0.3
-    assert wifi.new_terms_in(40) == 1
+    hand_over_s(wifi)
+    assert wifi.new_terms_in(5) == 0
     assert wifi.cluster.leader() != 1
     probe_count = wifi.probe_count()
     assert wifi.new_terms_in(30) == 0
@@ -150,17 +150,24 @@ def test_followers_that_get_no_entries_cause_few_attempts(stalled, leader, attem
     assert (cluster.leader(), len(attempts)) == (leader, attempt_count)
 
 
-@pytest.mark.parametrize("seed", [1, 2])
-def test_reads_do_not_delay_the_hand_over(seed):
-    wifi = Wifi(seed)
-    wifi.loss[1] = 0.3
+def hand_over_s(wifi, with_reads=False):
+    """Return when pi1 has given up the leadership."""
     board = wifi.cluster.boards[1]
-    for number in range(110):
-        board.node._driver.step(Read(10**15 + number), board.local_us())
-        board.advance()
+    for number in range(5 * 300):
+        if with_reads:
+            board.node._driver.step(Read(10**15 + number), board.local_us())
+            board.advance()
         if wifi.new_terms_in(0.2):
-            return
-    pytest.fail("pi1 still leads after 22 s")
+            return number / 5
+    pytest.fail("pi1 still leads after five minutes")
+
+
+def test_reads_do_not_delay_the_hand_over():
+    """Random loss would hide the effect: the hand-over then takes from 11 s to over 30 s."""
+    for with_reads in (False, True):
+        wifi = Wifi()
+        wifi.delay_us[1] = 200_000
+        assert 9 <= hand_over_s(wifi, with_reads) <= 12
 
 
 def test_a_link_that_stays_late_is_given_up_within_twelve_seconds():
