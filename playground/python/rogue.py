@@ -7,6 +7,7 @@ starts an election at once, as in figure 2 of the Raft paper. Each call has the 
 from contextlib import nullcontext
 
 from playground.python.election_rules import pre_vote_left_out
+from raftpi.coordination import FIRST_LEVEL
 from raftpi.verification.sim.cluster import VirtualCluster
 
 SEED = 1
@@ -29,7 +30,10 @@ def compare_terms(node_count: int = 3) -> dict[str, object]:
 
 
 def _run(node_count: int, *, has_pre_vote: bool) -> dict[str, list[tuple[int, int]]]:
-    cluster = VirtualCluster(node_count, SEED, keep_sent=False)
+    # Each further message would change the run that the page shows.
+    cluster = VirtualCluster(
+        node_count, SEED, keep_sent=False, feature_level=FIRST_LEVEL, sends_probes=False
+    )
     leader = cluster.elect()
     rogue = max(node_id for node_id in cluster.boards if node_id != leader)
     cluster.isolate(rogue)

@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note
 from raftpi.cli.target import ConfiguredTarget, as_owner, start_daemon
-from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL
 from raftpi.errors import DirectoryRefused, UsageError
 from raftpi.formats.units import shown_duration
 from raftpi.kv.validation import TTL_LIMIT_MS
-from raftpi.recovery.bounds import Bounds, operator_bounds
+from raftpi.recovery.bounds import Bounds
 from raftpi.recovery.new_cluster import NewCluster
 from raftpi.recovery.target import Target
 from raftpi.storage.real_disk import lock_holder
@@ -27,7 +26,9 @@ def given_bounds(arguments: "Namespace") -> Bounds:
     if longest_ttl_ms > TTL_LIMIT_MS:
         limit = shown_duration(1000 * TTL_LIMIT_MS)
         raise UsageError(f"--longest-ttl is too long: no lock lives longer than {limit}")
-    return operator_bounds(max(arguments.min_revision, default=0), longest_ttl_ms)
+    return Bounds(
+        min_revision=max(arguments.min_revision, default=0), longest_ttl_ms=longest_ttl_ms
+    )
 
 
 def new_id() -> int:
@@ -47,15 +48,9 @@ def changing(target: Target) -> Iterator[None]:
         raise DirectoryRefused(f"{refusal}. {target.stop_advice}") from None
 
 
-def origin_note(key_count: int, place: str, level: int, made: NewCluster) -> str:
-    """Return where the keys come from. `level` is the feature level that they had there."""
-    note = f"{counted_keys(key_count)} {'was' if key_count == 1 else 'were'} taken from {place}"
-    if level == FIRST_LEVEL and made.lock_pause_ms:
-        note += (
-            f". The feature level rises to {COORDINATION_LEVEL}, which the pause of locks needs: "
-            "a release that knows only the first level cannot join"
-        )
-    return note
+def origin_note(key_count: int, place: str) -> str:
+    """Return where the keys come from."""
+    return f"{counted_keys(key_count)} {'was' if key_count == 1 else 'were'} taken from {place}"
 
 
 def start_and_print(

@@ -5,7 +5,6 @@ import uuid
 
 from raftpi.client import Client
 from raftpi.client.tools.cluster_monitor import open_status_feeds
-from raftpi.coordination import COORDINATION_LEVEL
 from raftpi.demo.monitor import DemoMonitor
 from raftpi.demo.observer import Observer, Writer
 from raftpi.demo.services import ServiceMonitor
@@ -34,15 +33,13 @@ class ShowSession:
     def __init__(self, client: Client, key: ClientKey | None, ending: threading.Event) -> None:
         """`key` is that of `client`. Raises the errors of `Client.members`."""
         members = client.members()
-        can_expire = any(status.level >= COORDINATION_LEVEL for status in client.status())
         name = KEY_PREFIX + uuid.uuid4().hex[:8]
-        self.writer = Writer(client, name, _now_s, TTL_S if can_expire else None)
+        self.writer = Writer(client, name, _now_s, TTL_S)
         self.names = {member.node_id: member.name for member in members}
         self.monitor = DemoMonitor(self.names, open_status_feeds(members, key), clock.now_us)
         self.services = ServiceMonitor(client, ending)
         # What to say if the key could not be deleted, else "".
         self.left_behind = ""
-        self._can_expire = can_expire
         self._observer = Observer(self.writer)
         self._ending = ending
         self._updated_s = self._blind_until_s = _now_s()
@@ -55,9 +52,10 @@ class ShowSession:
         finally:
             self._ending.set()
         if not self.writer.finish():
-            self.left_behind = f"The key {self.writer.key} could not be deleted."
-            if self._can_expire:
-                self.left_behind += f" It expires when the cluster has run for {TTL_S:.0f} s."
+            self.left_behind = (
+                f"The key {self.writer.key} could not be deleted. It expires when the cluster has "
+                f"run for {TTL_S:.0f} s."
+            )
 
     def update(self) -> list[str]:
         """Read the new statuses, and return what has happened, in sentences."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from raftpi.command import Item
-from raftpi.coordination import FIRST_LEVEL, KeyChange, LeasedKey
+from raftpi.coordination import BASE_LEVEL, KeyChange, LeasedKey
 from raftpi.errors import ProtocolError
 from raftpi.kv.leases import USUAL_TTL_MS, Lease
 from raftpi.kv.snapshot import BLOCK_COUNT
@@ -74,13 +74,11 @@ class LastingState:
     - `items`: the keys, in their order
     - `leases`: what `leases_of` returns for them
     - `revision`: the highest known log index of the earlier cluster
-    - `level`: its feature level
     - `longest_ttl_ms`: see `LeaseTable`; 0 if it is unknown
     """
 
     items: Iterable[Item]
     revision: int
-    level: int = FIRST_LEVEL
     longest_ttl_ms: int = 0
     leases: Mapping[int, int] = field(default_factory=dict)
 
@@ -102,16 +100,15 @@ def first_blocks(
         number, previous_crc = number + 1, zlib.crc32(block)
         return block
 
-    lease = index if state.level > FIRST_LEVEL else 0
     yield packed(
         StateHeader(
             settings=settings,
             applied_index=index,
             # A command that was sent to the earlier cluster must not run again.
             horizon=index,
-            level=state.level,
+            level=BASE_LEVEL,
             longest_ttl_ms=max(state.longest_ttl_ms, USUAL_TTL_MS),
-            all_locks_lease=lease,
+            all_locks_lease=index,
         )
     )
     # With new ids, a program that still renews a lease of the earlier cluster learns of its loss.
@@ -121,9 +118,8 @@ def first_blocks(
     )
     while part := tuple(islice(leases, BLOCK_COUNT)):
         yield packed(LeasesPart(leases=part))
-    if lease:
-        ttl_ms = locks_held_ms(state.longest_ttl_ms, election_max_us)
-        yield packed(LeasesPart(leases=((lease, Lease(ttl_ms, is_renewable=False)),)))
+    ttl_ms = locks_held_ms(state.longest_ttl_ms, election_max_us)
+    yield packed(LeasesPart(leases=((index, Lease(ttl_ms, is_renewable=False)),)))
     count = 0
     for items in _parts(state):
         count += len(items)
@@ -135,7 +131,7 @@ def first_blocks(
                 leases=tuple(ids) if any(ids) else (),
             )
         )
-    lease_count = len(new_ids) + (lease > 0)
+    lease_count = len(new_ids) + 1
     yield packed(
         StateTrailer(session_count=0, result_count=0, item_count=count, lease_count=lease_count)
     )
@@ -159,9 +155,7 @@ def _parts(state: LastingState) -> Iterator[list[Item]]:
             raise ProtocolError(f"the key {item.key!r} does not come after {last!r}")
         if not 1 <= item.revision <= state.revision:
             raise ProtocolError(f"the key {item.key!r} has the invalid revision {item.revision}")
-        if isinstance(item, ExpiringItem) and (
-            item.lease not in state.leases or state.level == FIRST_LEVEL
-        ):
+        if isinstance(item, ExpiringItem) and item.lease not in state.leases:
             raise ProtocolError(f"the key {item.key!r} has the unknown lease {item.lease}")
         last = item.key
         items.append(item)

@@ -4,7 +4,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from raftpi.command import Item
-from raftpi.coordination import COORDINATION_LEVEL, FIRST_LEVEL
 from raftpi.errors import DirectoryRefused, NewerVersion, RaftpiError
 from raftpi.fsck.held_state import HeldState, read_held_state, voters_of
 from raftpi.health.verdict import cannot_tell, require_safe
@@ -19,7 +18,6 @@ class Bounds:
 
     - `min_revision`: all new revisions and tokens must be above it
     - `longest_ttl_ms`: a program may trust a lock for so long
-    - `level`: the feature level. Only from the second one on, there can be a pause for locks
     - `clusters`: the ids of earlier clusters, whose boards may be switched on again
     - `voters`: ids and names of the nodes that had a vote
     - `unread`: the directories that are too damaged to say any of this
@@ -27,7 +25,6 @@ class Bounds:
 
     min_revision: int = 0
     longest_ttl_ms: int = 0
-    level: int = FIRST_LEVEL
     clusters: tuple[int, ...] = ()
     voters: tuple[tuple[int, str], ...] = ()
     unread: tuple[str, ...] = ()
@@ -38,15 +35,8 @@ class Bounds:
             items=items,
             leases=leases,
             revision=self.min_revision,
-            level=self.level,
             longest_ttl_ms=self.longest_ttl_ms,
         )
-
-
-def operator_bounds(min_revision: int = 0, longest_ttl_ms: int = 0) -> Bounds:
-    """Return what an operator says. Who names a time to live says that there were locks."""
-    level = COORDINATION_LEVEL if longest_ttl_ms else FIRST_LEVEL
-    return Bounds(min_revision=min_revision, longest_ttl_ms=longest_ttl_ms, level=level)
 
 
 def highest(*parts: Bounds) -> Bounds:
@@ -54,7 +44,6 @@ def highest(*parts: Bounds) -> Bounds:
     return Bounds(
         min_revision=max(part.min_revision for part in parts),
         longest_ttl_ms=max(part.longest_ttl_ms for part in parts),
-        level=max(part.level for part in parts),
         clusters=tuple(dict.fromkeys(one for part in parts for one in part.clusters)),
         voters=tuple(voter for part in parts for voter in part.voters),
         unread=tuple(path for part in parts for path in part.unread),
@@ -67,7 +56,6 @@ def bounds_of(held: HeldState) -> Bounds:
     return Bounds(
         min_revision=held.last_index,
         longest_ttl_ms=held.longest_ttl_ms,
-        level=held.level,
         clusters=(*replaced, held.identity.cluster_id),
         voters=tuple(voters_of(held).items()),
         unread=(held.path,) if held.damage and held.configuration is None else (),

@@ -15,7 +15,6 @@ from raftpi.cli.other_boards import OtherBoards, ask_others, named_lost, same_co
 from raftpi.cli.output import columns, left_out_note, print_json, print_line, print_note, repeatable
 from raftpi.cli.target import ConfiguredTarget, find_place, find_target
 from raftpi.client.find_cluster import ClusterEndpoints, has_config
-from raftpi.coordination import FIRST_LEVEL
 from raftpi.errors import DamagedData, RaftpiError, StorageFailure, UsageError
 from raftpi.fsck.held_state import HeldState, read_held_state, voters_of
 from raftpi.health.verdict import require_safe
@@ -215,7 +214,7 @@ def _make(
         )
     if best.left_out_count:
         print_note(left_out_note(best.left_out_count))
-    note = origin_note(best.key_count, best.path, best.level, made)
+    note = origin_note(best.key_count, best.path)
     return start_and_print(arguments, target, made, note)
 
 
@@ -249,7 +248,7 @@ def _document(survey: Survey, statuses: Sequence[NodeStatus]) -> dict[str, objec
                 "keys": held.key_count,
                 "last_index": held.last_index,
                 "last_term": held.last_term,
-                "longest_ttl_ms": held.longest_ttl_ms if held.level > FIRST_LEVEL else 0,
+                "longest_ttl_ms": held.longest_ttl_ms,
                 "voters": list(voters_of(held).values()),
                 "replica_id": f"{held.identity.replica_id:016x}",
                 "voter_sets": _voter_sets(held),

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import ask_all, connect, find
 from raftpi.cli.output import columns, print_json, print_line, print_note
-from raftpi.coordination import FEATURE_LEVEL
+from raftpi.coordination import BASE_LEVEL, FEATURE_LEVEL
 from raftpi.errors import Unavailable
 from raftpi.system.wording import join_names
 
@@ -15,11 +15,6 @@ if TYPE_CHECKING:
     from raftpi.status import NodeStatus
 
 HEAD = ("NODE", "VERSION", "KNOWS LEVEL")
-# What each feature level brings. installer/rules/health.py has the same texts.
-LEVEL_FEATURES = {
-    2: "locks, leases and transactions",
-    3: "the history of keys (`raftpi history`, `revert` and `forget`)",
-}
 
 
 def status(arguments: "Namespace") -> int:
@@ -58,13 +53,20 @@ def advice(statuses: "Collection[NodeStatus]") -> str:
     # A node without data does not know the level of its cluster yet.
     if highest <= level or not any(one.applied_index for one in statuses):
         return ""
+    if level < BASE_LEVEL:
+        return (
+            f"the history of keys needs feature level {BASE_LEVEL}, which the cluster gets once "
+            "all members are online and run this release"
+        )
     old = [name for name, level in known.items() if level < highest]
     finish = "run `raftpi upgrade finish`"
     if old:
         runs, them = ("runs", "it") if len(old) == 1 else ("run", "them")
         finish = f"{join_names(old)} {runs} an older release. Upgrade {them}, then {finish}"
-    what = LEVEL_FEATURES.get(level + 1, f"what is new in feature level {level + 1}")
-    return f"{what} cannot be used yet: {finish}. Afterwards no rollback is possible"
+    return (
+        f"what is new in feature level {level + 1} cannot be used yet: {finish}. Afterwards no "
+        "rollback is possible"
+    )
 
 
 def finish(arguments: "Namespace") -> int:
@@ -77,7 +79,7 @@ def finish(arguments: "Namespace") -> int:
         print_line(f"The cluster uses feature level {level}.")
     if level < FEATURE_LEVEL:
         print_note(
-            f"all boards run an older release than this command. For {LEVEL_FEATURES[level + 1]}, "
+            f"all boards run an older release than this command. For feature level {level + 1}, "
             "upgrade them, and then run this command again"
         )
     return 0

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import TIMEOUT_S, connect, find
 from raftpi.cli.node_read import statuses_with_data
-from raftpi.formats.json_input import MAX_VALUE_BYTES
 from raftpi.status import NodeStatus
 
 if TYPE_CHECKING:
@@ -42,17 +41,9 @@ class TargetCluster(ExitStack):
         """The nodes that have the data."""
         return statuses_with_data(self.client)
 
-    @property
-    def level(self) -> int:
-        """The feature level."""
-        return max(status.level for status in self.statuses)
-
     def value_limit_bytes(self) -> int:
-        """Return the size of the largest value or transaction.
-
-        Nodes of 0.10.0 do not tell it. With only such nodes, this is what any cluster may allow.
-        """
-        return max(status.value_limit_bytes for status in self.statuses) or MAX_VALUE_BYTES
+        """Return the size of the largest value or transaction."""
+        return max(status.value_limit_bytes for status in self.statuses)
 
     def has_room_for(self, size_bytes: int) -> bool:
         """Return whether one of the nodes could hold this much data if it had nothing else."""

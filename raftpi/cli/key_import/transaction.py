@@ -8,7 +8,6 @@ from raftpi.cli.key_import.wanted_keys import Changes
 from raftpi.cli.output import print_note, shown
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
-    HISTORY_LEVEL,
     TRANSACTION_COUNT,
     Changed,
     ConditionFailed,
@@ -57,9 +56,7 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
     try:
         result = target.client.submit_command(transaction)
     except Refused as error:
-        # Nodes of 0.10.0 tell this limit only now.
-        remedy = f". {_IN_PARTS}" if "cluster.value_bytes" in str(error) else ""
-        raise type(error)(f"{error}. Nothing was changed{remedy}") from error
+        raise type(error)(f"{error}. Nothing was changed") from error
     except Timeout as error:
         raise Timeout(f"{error}. All of it or nothing was written; run this again") from error
     if isinstance(result, ConditionFailed):
@@ -75,9 +72,6 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
 
 def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str | None:
     """Return the command that undoes the import of this revision, or None and say why not."""
-    if target.level < HISTORY_LEVEL:
-        print_note("the import is done, but `revert` cannot undo it: there is no history yet")
-        return None
     try:
         target.client.revert(prefix, to=revision - 1, prefix=True, dry_run=True)
     except RaftpiError as error:  # the import is done, and must not seem to have failed

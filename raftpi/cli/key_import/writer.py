@@ -114,8 +114,8 @@ class KeyWriter:
         except Refused:
             if len(batch) == 1:
                 raise
-            # This cluster allows only smaller ones, or none before `raftpi upgrade finish`. If
-            # there is another reason, the first single operation says it.
+            # This cluster allows only smaller ones. If there is another reason, the first single
+            # operation says it.
             self._limit_count = half = len(batch) // 2
             lease = self._run(batch[:half], ttl_ms=ttl_ms, lease=lease)
             return self._run(batch[half:], ttl_ms=ttl_ms, lease=lease)

@@ -25,11 +25,11 @@ from functools import partial
 from operator import itemgetter
 
 from raftpi.command import Item
-from raftpi.coordination import FEATURE_LEVEL, FIRST_LEVEL
+from raftpi.coordination import BASE_LEVEL, FEATURE_LEVEL, FIRST_LEVEL
 from raftpi.fsck.held_state import kept_items, read_held_state
 from raftpi.kv.first_state import ExpiringItem
 from raftpi.recovery.backup_file import KeyFile
-from raftpi.recovery.bounds import Bounds, operator_bounds, set_aside_paths
+from raftpi.recovery.bounds import Bounds, set_aside_paths
 from raftpi.recovery.new_cluster import NewCluster
 from raftpi.storage.directory import DataDirectory
 from raftpi.verification.sim.cluster import QuorumSets, VirtualCluster
@@ -99,7 +99,9 @@ class RecoveryRun:
         for board in self._boards:
             cluster.crash(board.node_id, hint=True)
             board.start()
-        self._repeat("the feature level is raised", self._raise_level)
+        self._expect(
+            "the feature level is raised", lambda: self._checks.reference.level == BASE_LEVEL
+        )
 
     def run(self) -> None:
         """Replace the cluster as often as planned. At the end all boards are members again."""
@@ -229,7 +231,7 @@ class RecoveryRun:
         ]
         entry = record.longest_ttl_entry
         knows_ttl = any(entry is None or log.holds(*entry) for log in logs)
-        return operator_bounds(
+        return Bounds(
             min_revision=0 if logs else record.history.last_index,
             longest_ttl_ms=0 if knows_ttl else LONG_TTLS * self._workload.ttl_us // 1_000,
         )
@@ -246,7 +248,7 @@ class RecoveryRun:
         history = CommitHistory(made.index)
         history.configuration, history.configuration_index = held.configuration, made.index
         settings = self._cluster.context.machine_settings
-        self._records.append(ClusterRecord(self._checks, history, settings, items, held.level))
+        self._records.append(ClusterRecord(self._checks, history, settings, items))
         self._checks.cluster_replaced(self._records[-1].state_at(made.index))
         self._cluster.context.commit_history = board.commit_history = history
         self._faults.quorum_sets = QuorumSets(self._cluster.boards, history)
@@ -283,7 +285,6 @@ class RecoveryRun:
         if old is not None and is_alone and _needs_others(old) and rng.happens(0.5):
             old.log_fault("is switched on with its old data")
             old.start()
-        self._raise_level()
         if rng.happens(0.15):
             self._end_lock_pause()
         count = len(others) if rng.happens(0.7) else rng.below(len(others))
@@ -333,11 +334,6 @@ class RecoveryRun:
                 client.start()
         self._operator.end_lock_pause()
 
-    def _raise_level(self) -> bool:
-        if self._checks.reference.level < FEATURE_LEVEL:
-            self._operator.finish_upgrade()
-        return self._checks.reference.level == FEATURE_LEVEL
-
     def _finish(self) -> None:
         """End all faults, let all boards join, and wait until the clients use the new cluster."""
         cluster, reference = self._cluster, self._checks.reference
@@ -352,7 +348,6 @@ class RecoveryRun:
         self._switch_on_late()
         for board in (*self._members, *(one for one in self._boards if one not in self._members)):
             self._repeat(f"{board.name} joins", partial(self._rejoin, board))
-        self._repeat("the feature level is raised", self._raise_level)
         watchers = [one for one in self._coordination.clients if isinstance(one, Watcher)]
         ttl_ms, first_index = self._workload.ttl_us // 1_000, self._records[-1].first_index
         self._expect(

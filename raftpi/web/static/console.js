@@ -122,9 +122,7 @@ const KEPT_READINGS = 45;
 const SENSOR_KEY = `dashboard/sensor-${Math.random().toString(36).slice(2, 6)}`;
 const SENSOR_TTL_S = 10;
 
-/** Write a reading. Before feature level 2, a key has no time to live. */
-const writeReading = (value) => (state.cluster.level < 2 ? run({ op: 'set', key: SENSOR_KEY, value })
-  : run({ operations: [{ op: 'set', key: SENSOR_KEY, value }], ttl_s: SENSOR_TTL_S }, '/v1/transaction'));
+const writeReading = (value) => run({ operations: [{ op: 'set', key: SENSOR_KEY, value }], ttl_s: SENSOR_TTL_S }, '/v1/transaction');
 
 /** The readings as a curve, with a vertical bar for each one that was not confirmed. */
 function readingsView(readings) {

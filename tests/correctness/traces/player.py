@@ -172,6 +172,9 @@ class Player:
             options["seed"],
             spares=options["spares"],
             trace=Trace(lambda line: self._add(line) if trace else None, Verbosity.ALL),
+            # The traces show only the messages and entries of Raft.
+            feature_level=1,
+            sends_probes=False,
             timing=PROFILES["wired"],
             lease_reads=options["leases"] == 1,
             limits=Limits(

@@ -201,12 +201,8 @@ def test_the_printed_command_undoes_the_import(run, client, prefix):
     assert (counts, values(client)) == ("2 keys written, 1 deleted", before)
 
 
-@pytest.mark.parametrize(
-    ("prefix", "level", "ttl_s"), [("site/", 2, None), ("one-board/a/", 3, None), ("site/", 3, 999)]
-)
-def test_no_command_is_printed_that_would_refuse(run, client, monkeypatch, prefix, level, ttl_s):
-    statuses = [replace(status, level=level) for status in client.status()]
-    monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
+@pytest.mark.parametrize(("prefix", "ttl_s"), [("one-board/a/", None), ("site/", 999)])
+def test_no_command_is_printed_that_would_refuse(run, client, prefix, ttl_s):
     client.put(f"{prefix}a", "old", ttl_s=ttl_s)
     write({"a": b"new"})
     code, out, err = run(f"import site --prefix {prefix}")

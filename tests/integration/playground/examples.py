@@ -24,7 +24,8 @@ FOLDER = ROOT / "playground" / "site" / "examples"
 def rogue() -> Document:
     """Return the recording of a node that is cut off for a second, without pre-vote."""
     recorder = Recorder((1, 2, 3))
-    cluster = VirtualCluster(3, 1, trace=recorder)
+    # The example shows only the messages and entries of Raft.
+    cluster = VirtualCluster(3, 1, trace=recorder, feature_level=1, sends_probes=False)
     leader = cluster.elect()
     cluster.run_for_us(100_000)
     away = leader % 3 + 1

@@ -37,10 +37,11 @@ from raftpi.transport.client_protocol import (
     SuccessReply,
     TransferRequest,
     UnknownOutcomeReply,
-    pack_probe,
+    WatchRequest,
     pack_request,
     unpack_held_log,
     unpack_reply,
+    with_cluster_id,
 )
 from raftpi.transport.client_socket import ClientSocket
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -155,10 +156,14 @@ def test_a_library_that_names_no_cluster_is_told_to_upgrade(make_front) -> None:
     assert log.last_index == last_index
 
 
-def test_a_probe_is_answered_like_the_question_who_leads() -> None:
+def test_a_watch_of_an_unknown_kind_for_no_cluster_is_answered_with_who_leads() -> None:
+    """This is the first request of a library of 0.11.0."""
+    watch = WatchRequest(request_id=7, kind=127, prefix=b"", exact=True, after=0, wait_ms=0)
     front = follower_front(17)
     answer = front.call(DiscoverRequest(request_id=7))
-    assert front.call_with(pack_probe(7)) == replace(answer, is_refusal=True)
+    assert front.call_with(with_cluster_id(pack_request(watch), 0)) == replace(
+        answer, is_refusal=True
+    )
 
 
 def test_a_follower_redirects() -> None:

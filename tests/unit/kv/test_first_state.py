@@ -16,8 +16,8 @@ ELECTION_MAX_US = 300_000
 ITEMS = (Item(key=b"a", value=b"1", revision=3), Item(key=b"b", value=b"2" * 70_000, revision=9))
 
 
-def state(*items: Item, level: int = 2, longest_ttl_ms: int = 0) -> LastingState:
-    return LastingState(items=items, revision=9, level=level, longest_ttl_ms=longest_ttl_ms)
+def state(*items: Item, longest_ttl_ms: int = 0) -> LastingState:
+    return LastingState(items=items, revision=9, longest_ttl_ms=longest_ttl_ms)
 
 
 class LaterDriver(Driver):
@@ -36,13 +36,12 @@ def driver(lasting: LastingState) -> Driver:
     return one
 
 
-@pytest.mark.parametrize("level", [1, 2])
-def test_keys_keep_their_values_and_revisions(level: int) -> None:
+def test_keys_keep_their_values_and_revisions() -> None:
     many = [Item(key=b"k%04d" % n, value=b"v", revision=n % 9 + 1) for n in range(1500)]
-    machine = driver(state(*ITEMS, *many, level=level)).machine
+    machine = driver(state(*ITEMS, *many)).machine
     assert tuple(machine.lasting_items()) == (*ITEMS, *many)
-    assert machine.level == level
-    assert machine.lease_count == level - 1
+    assert machine.level == 3
+    assert machine.lease_count == 1
 
 
 def test_commands_that_the_earlier_cluster_may_have_run_do_not_run_again() -> None:

@@ -15,7 +15,7 @@ from raftpi.kv.first_state import ExpiringItem, leases_of
 from raftpi.kv.store import item_bytes
 from raftpi.recovery.backup_age import date_of_restore_s, least_age_ms
 from raftpi.recovery.backup_file import BackupHeader, KeyFile, header_of, write_backup
-from raftpi.recovery.bounds import operator_bounds
+from raftpi.recovery.bounds import Bounds
 from raftpi.recovery.new_cluster import first_index
 from raftpi.recovery.restore import restore_backup
 from raftpi.recovery.target import Target
@@ -38,7 +38,7 @@ def restored(disk, header=HEADER, limit_bytes=0, date_s=0, **bounds):
         items=ITEMS,
         leases=leases_of(ITEMS),
         settings=configuration(),
-        bounds=operator_bounds(**bounds),
+        bounds=Bounds(**bounds),
         new_id=lambda: next(IDS),
         limit_bytes=limit_bytes,
         date_s=date_s,
@@ -51,7 +51,7 @@ def restored(disk, header=HEADER, limit_bytes=0, date_s=0, **bounds):
         (HEADER, {}, 10_527),
         (replace(HEADER, longest_ttl_ms=95_000), {"longest_ttl_ms": 19_000}, 100_000),
         (HEADER, {"longest_ttl_ms": 19_000}, 20_000),
-        (FIRST_LEVEL, {}, 0),
+        (FIRST_LEVEL, {}, 10_527),
         (FIRST_LEVEL, {"longest_ttl_ms": 19_000}, 20_000),
     ],
 )
@@ -59,7 +59,8 @@ def test_on_an_empty_card_the_backup_and_the_operator_decide_the_pause(header, b
     disk = MemoryDisk()
     assert restored(disk, header, **bounds).lock_pause_ms == pause_ms
     _, machine = read_held_state(disk, DIRECTORY)
-    assert list(machine.lease_ttls().values()) == ([1000 * pause_ms] if pause_ms else [])
+    assert list(machine.lease_ttls().values()) == [1000 * pause_ms]
+    assert machine.level == 3
 
 
 @pytest.mark.parametrize("header", [HEADER, FIRST_LEVEL])

@@ -25,7 +25,7 @@ def test_the_directory_of_a_restored_node_is_found(tmp_path: Path) -> None:
         path,
         node_id=1,
         name="pi1",
-        state=LastingState(items=(), revision=5, level=1),
+        state=LastingState(items=(), revision=5),
         before=Configuration(cluster_id=7, members=(), timing=NO_CONFIGURATION.timing),
         term=1,
         new_id=iter(range(10, 20)).__next__,

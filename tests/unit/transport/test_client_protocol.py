@@ -115,8 +115,10 @@ def test_the_cluster_id_follows_all_other_fields(request_: Request, named: int) 
 
 
 @pytest.mark.parametrize("request_id", [1, 70_000, 2**62 + 1])
-def test_a_probe_counts_as_a_question_who_leads_and_a_watch_does_not(request_id: int) -> None:
-    assert client_protocol.is_discovery(client_protocol.pack_probe(request_id))
+def test_a_question_who_leads_is_told_from_a_watch(request_id: int) -> None:
+    assert client_protocol.is_discovery(
+        client_protocol.pack_request(client_protocol.DiscoverRequest(request_id=request_id))
+    )
     assert not client_protocol.is_discovery(frame_for(replace(WATCH, request_id=request_id), 0))
 
 

@@ -1,15 +1,14 @@
 """Reading and forgetting the history of keys. The functions are calls as in `routing/caller.py`."""
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import replace
 from operator import attrgetter
 
 from raftpi.client.core.locking.lease_calls import run_command
 from raftpi.client.core.routing.caller import Caller, Steps
 from raftpi.client.core.routing.leader_requests import ReadCall
-from raftpi.coordination import HISTORY_LEVEL, Changed, Forget
-from raftpi.errors import Refused, Unavailable, UsageError
+from raftpi.coordination import Changed, Forget
+from raftpi.errors import Unavailable, UsageError
 from raftpi.history import (
     Forgotten,
     History,
@@ -21,12 +20,6 @@ from raftpi.history import (
 )
 from raftpi.text import Text, to_bytes, whole_number
 
-# How nodes that know no history refuse its queries and its command.
-_NOT_UNDERSTOOD = ("unknown query code", "unknown command code")
-OLD_NODES = (
-    f"the history needs feature level {HISTORY_LEVEL}: upgrade all boards, then run "
-    "`raftpi upgrade finish`. Afterwards no rollback is possible"
-)
 REPLACED = "the cluster was replaced while its history was read"
 
 
@@ -48,20 +41,9 @@ def checked_name(key: Text, is_prefix: bool, empty_means: str = "") -> bytes:
     return name
 
 
-@contextmanager
-def _with_remedy() -> Iterator[None]:
-    try:
-        yield
-    except Refused as error:
-        if str(error).startswith(_NOT_UNDERSTOOD):
-            raise Refused(OLD_NODES) from None
-        raise
-
-
 def ask(caller: Caller, query: HistoryQuery, until_us: int) -> Steps[bytes]:
     """Return the packed answer of the leader."""
-    with _with_remedy():
-        reply, _ = yield from caller.ask_leader(ReadCall(query), max(0, until_us - caller.now_us()))
+    reply, _ = yield from caller.ask_leader(ReadCall(query), max(0, until_us - caller.now_us()))
     return reply.body
 
 
@@ -147,7 +129,6 @@ def history(
 def forget(caller: Caller, key: Text, is_prefix: bool, timeout_us: int) -> Steps[int]:
     """See `Client.forget`."""
     name = checked_name(key, is_prefix, "forget the history of all keys")
-    with _with_remedy():
-        result = yield from run_command(caller, Forget(name=name, is_prefix=is_prefix), timeout_us)
+    result = yield from run_command(caller, Forget(name=name, is_prefix=is_prefix), timeout_us)
     assert isinstance(result, Changed)
     return result.revision

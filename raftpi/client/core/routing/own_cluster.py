@@ -29,10 +29,7 @@ EARLIER_CLUSTER = (
     "it still belongs to the cluster before the recovery or restore. If that is the right "
     "cluster, restart this program. Otherwise run `sudo raftpi rejoin --force --start` there"
 )
-OLD_RELEASE = (
-    "it runs a release before 0.10.0. Upgrade the boards to 0.9.0 if they are older, then to "
-    "0.10.0, see docs/UPGRADE.md#from-a-release-before-0100"
-)
+OLD_RELEASE = "it runs a release before 0.11.0. Upgrade the boards, see docs/UPGRADE.md"
 FOREIGN_REASONS = (OTHER_CLUSTER, OTHER_WITHOUT_LEADER, EARLIER_CLUSTER, OLD_RELEASE)
 
 

@@ -1,10 +1,9 @@
 // The history of keys: who may see it, words for its changes, and putting a deleted key back.
-import { html, request, state } from '../gateway.js';
+import { html, request } from '../gateway.js';
 import { describeValue, encodeKey, mayWrite, valueView } from '../values.js';
 import { showMessage } from './messages.js';
 import { afterRetry, exists, isSameValue, MISSING, StoredKey } from './store.js';
 
-const HISTORY_LEVEL = 3;
 // An earlier value of these keys would end a stop, or run a job again.
 const SERVICES_PREFIX = encodeKey('one-board/');
 const SHOWN_LENGTH = 100;
@@ -17,10 +16,7 @@ const VERBS = {
   lost_ttl: 'Made permanent',
 };
 
-export const hasHistory = () => state.cluster.level >= HISTORY_LEVEL;
-
-export const mayPutBack = (key) =>
-  hasHistory() && mayWrite(key) && !key.startsWith(SERVICES_PREFIX);
+export const mayPutBack = (key) => mayWrite(key) && !key.startsWith(SERVICES_PREFIX);
 
 const toEntry = (value, bytes, revision) =>
   value === null && !bytes ? MISSING : { value, value_base64: bytes, revision };
@@ -82,7 +78,7 @@ export class KeyHistory {
 
   get #isShown() {
     const { key, entry, lastExisting } = this.#stored;
-    return hasHistory() && mayWrite(key) && entry !== null && !lastExisting?.expiry;
+    return mayWrite(key) && entry !== null && !lastExisting?.expiry;
   }
 
   /** Call it after each read of the key. One request at a time leaves connections for a write. */

@@ -22,7 +22,7 @@ TTL_US = 2_000_000
 
 def new_cluster(seed: int, count: int = 3, *, lease_reads: bool = False) -> VirtualCluster:
     """Return a cluster in which all nodes use the newest feature level."""
-    cluster = VirtualCluster(count, seed=seed, feature_level=FEATURE_LEVEL, lease_reads=lease_reads)
+    cluster = VirtualCluster(count, seed=seed, lease_reads=lease_reads)
     cluster.elect()
     assert cluster.run_until(lambda: all(n.machine.level == FEATURE_LEVEL for n in cluster.live()))
     return cluster

@@ -1,6 +1,7 @@
 """Who raises the feature level, and who prevents it."""
 
 import sys
+from unittest import mock
 
 import pytest
 
@@ -12,7 +13,6 @@ from raftpi.node import (
     QueryAnswered,
     RequestRejected,
 )
-from raftpi.node.peers.feature_level import FOUNDING_US
 from raftpi.node.status import status_of
 from raftpi.raft.messages import AppendEntries
 from raftpi.verification.sim.cluster import VirtualCluster
@@ -20,6 +20,8 @@ from tests.unit.node.cluster import followers
 from tests.unit.node.coordination.cluster import Session, call, new_cluster
 
 COMMAND = Transaction()
+LONG_US = 5_000_000
+NEEDS = "this call needs feature level 3, which the cluster gets once all members have announced it"
 
 
 def mixed_cluster(seed, *old):
@@ -65,7 +67,7 @@ def lead(cluster, node_id):
 
 @pytest.mark.parametrize("count", [1, 2, 3, 5])
 def test_a_new_cluster_raises_the_level_at_once(count):
-    cluster = VirtualCluster(count, seed=count, feature_level=FEATURE_LEVEL)
+    cluster = VirtualCluster(count, seed=count)
     cluster.elect()
     assert cluster.run_until(lambda: levels(cluster) == {FEATURE_LEVEL}, 500_000)
     journal = cluster.boards[1].journal
@@ -76,75 +78,88 @@ def test_a_new_cluster_raises_the_level_at_once(count):
 
 
 def test_nodes_that_know_only_the_first_level_change_nothing():
-    cluster = VirtualCluster(3, seed=4)
+    cluster = VirtualCluster(3, seed=4, feature_level=1)
     cluster.elect()
-    cluster.run_for_us(2 * FOUNDING_US)
+    cluster.run_for_us(LONG_US)
     assert levels(cluster) == {1}
 
 
-def test_an_old_member_is_named_after_the_founding():
+def test_a_new_cluster_that_restarts_before_its_first_election_raises_the_level():
+    cluster = VirtualCluster(3, seed=1)
+    assert cluster.run_until(lambda: all(node.configuration for node in cluster.live()))
+    cluster.run_for_us(20_000)
+    assert not cluster.leader()
+    for node_id in cluster.boards:
+        cluster.crash(node_id, hint=True)
+    for node_id in cluster.boards:
+        cluster.start(node_id)
+    assert cluster.run_until(lambda: levels(cluster) == {3}, LONG_US)
+
+
+def test_a_call_waits_for_the_reports_and_then_names_an_old_member():
     cluster = mixed_cluster(5, 3)
     lead(cluster, 1)
+    board = cluster.boards[1]
+    board.node.levels.leadership_gained(board.local_us())
     session = Session(cluster)
-    outcome = session.ask(COMMAND)
-    assert isinstance(outcome, NotLeader)
-    assert (outcome.reason, outcome.leader) == ("founding", 0)
-    cluster.run_for_us(FOUNDING_US)
+    assert isinstance(session.ask(COMMAND), NotLeader)
+    cluster.run_for_us(LONG_US)
     outcome = session.ask(COMMAND)
     assert isinstance(outcome, RequestRejected)
-    assert outcome.reason == (
-        "locks, leases and transactions need feature level 2. pi3 runs an older release: upgrade "
-        "it, then run `raftpi upgrade finish`. Afterwards no rollback is possible"
-    )
+    assert outcome.reason == f"{NEEDS}. pi3 runs an older release: upgrade it"
     outcome = finish(cluster)
     assert isinstance(outcome, RequestRejected)
     assert outcome.reason.startswith("pi3 runs an older release")
     assert levels(cluster) == {1}
 
 
-def test_after_the_last_upgrade_an_administrator_raises_the_level():
-    cluster = mixed_cluster(6, 1, 2, 3)
+@pytest.mark.parametrize("level", [1, 2])
+def test_after_the_last_upgrade_the_level_rises_unasked(level):
+    cluster = VirtualCluster(3, seed=6, feature_level=level)
+    cluster.elect()
     for node_id in cluster.boards:
+        cluster.run_for_us(LONG_US)
+        assert levels(cluster) == {level}
         restart(cluster, node_id, FEATURE_LEVEL)
-    cluster.run_for_us(FOUNDING_US)
-    assert levels(cluster) == {1}
-    outcome = Session(cluster).ask(COMMAND)
-    assert isinstance(outcome, RequestRejected)
-    assert outcome.reason == (
-        "locks, leases and transactions need feature level 2: run `raftpi upgrade finish`. "
-        "Afterwards no rollback is possible"
-    )
-    assert isinstance(finish(cluster), QueryAnswered)
-    assert cluster.node(cluster.leader()).machine.level == FEATURE_LEVEL
+    assert cluster.run_until(lambda: levels(cluster) == {3}, LONG_US)
     assert isinstance(Session(cluster).run(COMMAND), Changed)
     last_index = cluster.node(cluster.leader()).raft.state.log.last_index
     assert isinstance(finish(cluster), QueryAnswered)
     assert cluster.node(cluster.leader()).raft.state.log.last_index == last_index
 
 
-def test_a_member_that_is_offline_blocks_the_change_unless_it_has_announced_the_level():
-    cluster = mixed_cluster(7, 1, 2, 3)
-    for node_id in (1, 2):
+def held_down_by_an_offline_member(count):
+    """Return a cluster in which all but the last node run this release. pi1 leads."""
+    cluster = VirtualCluster(count, seed=7, feature_level=1)
+    cluster.elect()
+    for node_id in range(1, count):
         restart(cluster, node_id, FEATURE_LEVEL)
     lead(cluster, 1)
-    cluster.crash(3, hint=True)
-    outcome = finish(cluster)
-    assert isinstance(outcome, RequestRejected)
-    assert outcome.reason == (
-        "pi3 is offline: start it with this release, then run `raftpi upgrade finish`"
-    )
+    cluster.crash(count, hint=True)
+    cluster.run_for_us(LONG_US)
+    return cluster
+
+
+def test_a_member_that_is_offline_holds_the_level_down_until_it_returns():
+    cluster = held_down_by_an_offline_member(3)
+    steps = "pi3 is offline: start or remove it"
+    assert Session(cluster).ask(COMMAND).reason == f"{NEEDS}. {steps}"
+    assert finish(cluster).reason == f"{steps}, then run `raftpi upgrade finish`"
     start(cluster, 3, FEATURE_LEVEL)
-    cluster.run_for_us(1_000_000)
-    cluster.crash(3)
-    assert isinstance(finish(cluster), QueryAnswered)
+    assert cluster.run_until(lambda: levels(cluster) == {3}, 1_000_000)
+
+
+def test_the_level_rises_once_the_offline_member_is_removed():
+    cluster = held_down_by_an_offline_member(3)
+    cluster.boards[1].change_members("remove", "remove", 3)
+    assert cluster.run_until(lambda: levels(cluster) == {3}, 500_000)
 
 
 def test_a_member_that_has_returned_to_the_older_release_blocks_the_change():
-    cluster = mixed_cluster(8, 1, 2, 3)
-    for node_id in cluster.boards:
-        restart(cluster, node_id, FEATURE_LEVEL)
+    cluster = mixed_cluster(8, 2)
     lead(cluster, 1)
     restart(cluster, 3, 1)
+    restart(cluster, 2, FEATURE_LEVEL)
     outcome = finish(cluster)
     assert isinstance(outcome, RequestRejected)
     assert "pi3 runs an older release" in outcome.reason
@@ -200,7 +215,7 @@ def test_commands_of_both_levels_keep_their_order():
 
 def test_the_status_says_which_levels_there_are():
     cluster = mixed_cluster(13, 1, 2)
-    cluster.run_for_us(FOUNDING_US)
+    cluster.run_for_us(LONG_US)
     found = [status_of(node, name="", now_us=cluster.now_us) for node in cluster.live()]
     assert [(status.level, status.known_level) for status in found] == [
         (1, 1),
@@ -221,7 +236,7 @@ def test_a_member_whose_connection_was_lost_for_a_moment_is_not_taken_for_an_old
 
 
 def test_a_new_node_with_an_older_release_is_refused_at_once():
-    cluster = VirtualCluster(3, seed=18, spares=1, start=False, feature_level=FEATURE_LEVEL)
+    cluster = VirtualCluster(3, seed=18, spares=1, start=False)
     for node_id in (1, 2, 3):
         cluster.start(node_id)
     leader = cluster.elect()
@@ -254,7 +269,7 @@ def test_the_leader_warns_once_of_a_member_that_went_back_to_an_older_release():
 
 
 def test_a_new_member_that_waits_long_for_its_data_is_not_called_old(monkeypatch):
-    cluster = VirtualCluster(3, seed=18, spares=1, feature_level=FEATURE_LEVEL)
+    cluster = VirtualCluster(3, seed=18, spares=1)
     leader = cluster.elect()
     cluster.run_for_us(2_000_000)
     receive = cluster.node(4).receive
@@ -281,23 +296,27 @@ def test_a_release_that_knows_a_later_level_goes_on_with_locks(monkeypatch):
     for node_id in cluster.boards:
         restart(cluster, node_id, level + 1)
     assert isinstance(Session(cluster).run(COMMAND), Changed)
-    assert levels(cluster) == {level}
+    cluster.run_for_us(LONG_US)
+    assert levels(cluster) == {level}, "a board can still return to the release before"
     assert isinstance(finish(cluster), QueryAnswered)
     assert cluster.run_until(lambda: levels(cluster) == {level + 1})
     assert isinstance(Session(cluster, 6).run(COMMAND), Changed)
 
 
 def upgraded_with_an_old_spare(seed):
-    """Return a cluster that could raise its level, with a new node of the older release."""
-    cluster = VirtualCluster(3, seed=seed, spares=1, start=False)
-    for node_id in (1, 2, 3):
-        start(cluster, node_id, 1)
+    """Return a cluster whose leader is about to raise the level, with a new node that is old."""
+    cluster = VirtualCluster(3, seed=seed, spares=1, feature_level=1)
     cluster.elect()
-    for node_id in (1, 2, 3):
-        restart(cluster, node_id, FEATURE_LEVEL)
-    start(cluster, 4, 1)
-    cluster.run_for_us(2_000_000)
-    return cluster, cluster.boards[cluster.elect()]
+    with level_held_down():
+        for node_id in (1, 2, 3):
+            restart(cluster, node_id, FEATURE_LEVEL)
+        cluster.run_for_us(2_000_000)
+        return cluster, cluster.boards[cluster.elect()]
+
+
+def level_held_down():
+    """Return a context in which no leader raises the level unasked."""
+    return mock.patch("raftpi.node.peers.feature_level.BASE_LEVEL", 1)
 
 
 def test_an_old_node_is_not_added_while_a_new_level_is_in_the_log():

@@ -16,7 +16,6 @@ SECOND_US = 1_000_000
 
 def watched_follower(profile="wifi"):
     cluster = VirtualCluster(3, seed=1, start=False, timing=PROFILES[profile])
-    cluster.context.sends_probes = True
     for node_id in cluster.boards:
         cluster.start(node_id)
     leader = cluster.elect()

@@ -122,7 +122,6 @@ def test_a_node_that_is_cut_off_names_those_that_it_does_not_hear() -> None:
     assert line.startswith("is cut off: it has not heard pi2 and pi3 for 1")
     assert "refuses all writes" in line
     assert silent(cluster, 1)[0] == ("pi2", "pi3")
-    cluster.context.sends_probes = True  # or the simulator leaves the next line out
     cluster.heal()
     cluster.run_for_us(5 * S)
     assert lines(cluster, 1, "cut off") == [line, "is no longer cut off"]

@@ -70,7 +70,7 @@ def test_a_candidate_handles_waiting_requests_once_it_leads() -> None:
     # before.
     said = {type(one): one for one in (outcome(cluster, target), outcome(cluster, target))}
     assert said.keys() == {CommandCommitted, QueryAnswered}
-    assert said[CommandCommitted].index == node.raft.state.log.last_index == 4, (
+    assert said[CommandCommitted].index == node.raft.state.log.last_index == 5, (
         "right behind the no-op"
     )
     cluster.ask(target, pack_query(Get(key=b"k1")))
@@ -113,11 +113,13 @@ def test_a_voter_names_the_candidate_that_has_its_vote() -> None:
 def test_committed_commands_are_counted_but_not_those_that_recovery_read() -> None:
     cluster = VirtualCluster(3, seed=31)
     leader = cluster.elect()
+    cluster.run_for_us(1_000_000)
+    before_bytes = cluster.node(leader).acknowledged_bytes
     command = put(1)
     cluster.submit(leader, command)
     outcome(cluster, leader)
     cluster.run_for_us(1_000_000)
-    assert {node.acknowledged_bytes for node in cluster.live()} == {len(command)}
+    assert {node.acknowledged_bytes for node in cluster.live()} == {before_bytes + len(command)}
     follower = followers(cluster, leader)[0]
     cluster.crash(follower)
     cluster.start(follower)

@@ -26,7 +26,7 @@ def cluster_with_entry() -> tuple[VirtualCluster, int]:
 def test_every_committed_entry_is_recorded() -> None:
     cluster, leader = cluster_with_entry()
     state = cluster.node(leader).raft.state
-    assert cluster.context.commit_history.committed_count == state.commit_index == 3
+    assert cluster.context.commit_history.committed_count == state.commit_index == 4
     assert cluster.context.commit_history.configuration == state.configuration
 
 
@@ -92,9 +92,9 @@ def test_a_client_result_before_the_commit_is_found() -> None:
     cluster, leader = cluster_with_entry()
     configuration = cluster.node(leader).raft.state.cluster
     commit_history = cluster.context.commit_history
-    commit_history.check_acknowledgement(3, 3, configuration)
-    with pytest.raises(Violation, match="told that 4 is committed"):
-        commit_history.check_acknowledgement(4, 1, configuration)
+    commit_history.check_acknowledgement(4, 3, configuration)
+    with pytest.raises(Violation, match="told that 5 is committed"):
+        commit_history.check_acknowledgement(5, 1, configuration)
 
 
 def test_a_state_machine_with_another_state_is_found() -> None:
@@ -102,7 +102,7 @@ def test_a_state_machine_with_another_state_is_found() -> None:
     cluster.check_everything()
     other = next(n for n in cluster.live() if n.node_id != leader)
     other.machine = KeyValueMachine()
-    with pytest.raises(Violation, match="has another state after entry 3"):
+    with pytest.raises(Violation, match="has another state after entry 4"):
         cluster.check_everything()
 
 

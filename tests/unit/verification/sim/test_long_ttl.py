@@ -7,7 +7,7 @@ compares each expiry with the true time of the grant and of all confirmed renewa
 import pytest
 
 from raftpi.command import Put
-from raftpi.coordination import FEATURE_LEVEL, Lock, Transaction, pack_extended
+from raftpi.coordination import Lock, Transaction, pack_extended
 from raftpi.kv.snapshot import StateRestorer
 from raftpi.kv.state_machine import KeyValueMachine
 from raftpi.node import OutcomeUnknown, QueryAnswered
@@ -54,7 +54,6 @@ class Run:
             start=False,
             keep_sent=False,
             timing=TIMING,
-            feature_level=FEATURE_LEVEL,
             snapshot_entry_count=20,
             limits=Limits(commit_count=self.rng.pick((1, 100)), trailing_count=2),
         )

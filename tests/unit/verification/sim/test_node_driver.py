@@ -48,6 +48,7 @@ def test_a_write_that_a_crash_interrupts_is_kept_in_full_in_part_or_not_at_all()
     kept: set[str] = set()
     for seed in range(60):
         cluster = single_node(1)
+        cluster.run_for_us(100_000)  # until the raise of the feature level is written
         board = cluster.boards[1]
         board.device.rng = SeededRandom(f"card {seed}")
         last_index = cluster.node(1).raft.state.log.last_index

@@ -31,7 +31,7 @@ SEEDS = range(30)
 def run_part(seed):
     plan, lines = with_recovery(seed), []
     trace = Trace(lines.append, Verbosity.ALL)
-    cluster = VirtualCluster(3, seed, timing=plan.timing, feature_level=FEATURE_LEVEL, trace=trace)
+    cluster = VirtualCluster(3, seed, timing=plan.timing, trace=trace)
     reference = ReferenceState(plan.shortest_ttl_us // 1_000)
     cluster.context.commit_history.on_commit = reference.apply
     assert cluster.run_until(lambda: reference.level == FEATURE_LEVEL)

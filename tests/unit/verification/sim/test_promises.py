@@ -86,7 +86,7 @@ def test_each_promise_is_compared_with_the_disk() -> None:
     state, log = cluster.node(board.node_id).raft.state, board.log
     me, last_index = state.replica_id, state.log.last_index
     assert log.hard_state == HardState(term=2, voted_for=me)
-    assert last_index == 2
+    assert last_index == 3
     state.role = Role.CANDIDATE
 
     def request(*, term: int = 2, index: int = last_index, last_term: int = 2) -> RequestVote:
@@ -121,23 +121,23 @@ def test_each_promise_is_compared_with_the_disk() -> None:
         vote(1, 7),
         replace(vote(2, 7), granted=False),
         pre_vote,
-        acknowledgement(2, 2),
-        acknowledgement(1, 2),
+        acknowledgement(2, 3),
+        acknowledgement(1, 3),
     ):
         assert find_broken_promise(allowed, state, log) == ""
     for message, fault in (
         (request(term=3), "names term 3"),
-        (request(index=3), "asks for votes for a log that ends at 3 of term 2"),
-        (request(last_term=1), "asks for votes for a log that ends at 2 of term 1"),
+        (request(index=4), "asks for votes for a log that ends at 4 of term 2"),
+        (request(last_term=1), "asks for votes for a log that ends at 3 of term 1"),
         (vote(2, 7), "votes for 7 in term 2"),
         (replace(pre_vote, granted=False), "names term 3"),
-        (acknowledgement(2, 3), "acknowledges the log up to 3"),
-        (acknowledgement(1, 3), "acknowledges the log up to 3"),
+        (acknowledgement(2, 4), "acknowledges the log up to 4"),
+        (acknowledgement(1, 4), "acknowledges the log up to 4"),
     ):
         assert find_broken_promise(message, state, log).startswith(fault)
     # It is no candidate any more, so what it claims about its log has no effect.
     state.role = Role.FOLLOWER
-    assert find_broken_promise(request(index=3), state, log) == ""
+    assert find_broken_promise(request(index=4), state, log) == ""
 
 
 @pytest.mark.parametrize(

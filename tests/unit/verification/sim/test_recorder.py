@@ -43,7 +43,7 @@ def test_the_last_step_has_the_state_of_the_nodes() -> None:
         assert node["condition"] == "running"
         assert (node["role"] == "leader") == (node_id == leader)
         assert (node["term"], node["leader"]) == (state.current_term, leader)
-        assert node["commit_index"] == node["durable_index"] == node["last_index"] == 3
+        assert node["commit_index"] == node["durable_index"] == node["last_index"] == 4
         assert node["terms"] == [[1, 1], [2, state.current_term]]
 
 

@@ -83,10 +83,10 @@ def entry(index: int, command: bytes, kind: EntryKind) -> LogEntry:
     return LogEntry(index=index, term=TERM, kind=kind, command=command)
 
 
-def continuing_machine(index: int, level: int) -> KeyValueMachine:
+def continuing_machine(index: int) -> KeyValueMachine:
     """Return a machine without keys that has a lease which holds all locks."""
     restorer = KeyValueMachine().restorer()
-    for block in first_blocks(LastingState(items=(), revision=1, level=level), index, b"", 0):
+    for block in first_blocks(LastingState(items=(), revision=1), index, b"", 0):
         restorer.take(block)
     return restorer.machine()
 
@@ -100,10 +100,10 @@ def test_results_changes_and_states_are_those_of_the_state_machine(
     checks = CoordinationChecks(lambda: 0, shortest_ttl_ms=SHORTEST_TTL_MS, drift_ppm=0, late_us=0)
     checks._check_lifetime = lambda *_: None  # type: ignore[method-assign]  # there is no time here
     reference, machine = checks.reference, KeyValueMachine()
-    level = 2 + seed % 2
+    level = 3 if continues else 2 + seed % 2
     raise_level = pack_extended(None, RaiseLevel(level=level))
     if continues:
-        machine = continuing_machine(index=1, level=level)
+        machine = continuing_machine(index=1)
         reference.leases[1] = LeaseRecord(ttl_ms=1, ends_with_keys=False)
         reference.all_locks_lease = 1
         checks._renewed_us[1] = 0

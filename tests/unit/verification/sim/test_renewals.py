@@ -19,7 +19,7 @@ STAMP = Stamp(session_id=5, sequence=1, first_pending=1, began_index=0)
 
 def cluster_with_lease() -> tuple[VirtualCluster, int, int]:
     """Return a cluster, its leader and a new lease."""
-    cluster = VirtualCluster(3, seed=4, feature_level=FEATURE_LEVEL)
+    cluster = VirtualCluster(3, seed=4)
     leader = cluster.elect()
     machine = cluster.node(leader).machine
     assert cluster.run_until(lambda: machine.level == FEATURE_LEVEL)

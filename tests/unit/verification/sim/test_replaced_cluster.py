@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from raftpi.command import Put, Stamp, pack_command
-from raftpi.coordination import FEATURE_LEVEL
 from raftpi.kv.first_state import LastingState
 from raftpi.node import CommandCommitted, Node, PeerMessage
 from raftpi.raft.configuration import Configuration
@@ -52,7 +51,7 @@ def put(number: int) -> bytes:
 
 def recovered(seed: int) -> tuple[VirtualCluster, int]:
     """Return three boards that are off, pi1 with a new cluster, and the id of the old one."""
-    cluster = VirtualCluster(3, seed=seed, feature_level=FEATURE_LEVEL, keep_sent=False)
+    cluster = VirtualCluster(3, seed=seed, keep_sent=False)
     cluster.submit(cluster.elect(), put(1))
     cluster.run_for_us(S)
     node = cluster.node(1)
@@ -66,7 +65,7 @@ def recovered(seed: int) -> tuple[VirtualCluster, int]:
         DIRECTORY,
         node_id=1,
         name="pi1",
-        state=LastingState(items=(), revision=revision, level=FEATURE_LEVEL),
+        state=LastingState(items=(), revision=revision),
         before=before,
         term=term,
         new_id=cluster.context.rng.new_id,

@@ -6,7 +6,7 @@ from raftpi.client import Delete, Put
 from raftpi.coordination import Transaction
 from raftpi.errors import Refused, UsageError
 from raftpi.kv import history_reads
-from raftpi.transport.client_protocol import CommandRequest, QueryRequest, RejectedReply
+from raftpi.transport.client_protocol import CommandRequest, QueryRequest
 
 
 @pytest.fixture(autouse=True)
@@ -236,16 +236,3 @@ def test_forget_leaves_the_present_value(client):
 def test_wrong_arguments_are_refused(client, call, text):
     with pytest.raises(UsageError, match=text):
         call(client)
-
-
-@pytest.mark.parametrize("name", ["history", "revert", "forget"])
-def test_nodes_that_know_no_history_give_the_remedy(cluster, client, name):
-    def script(_node, request):
-        reasons = {QueryRequest: "unknown query code 5", CommandRequest: "unknown command code 12"}
-        if reason := reasons.get(type(request)):
-            return RejectedReply(request_id=request.request_id, reason=reason)
-        return None
-
-    cluster.nodes[cluster.leader].script = script
-    with pytest.raises(Refused, match="upgrade all boards, then run `raftpi upgrade finish`"):
-        getattr(client, name)("k")

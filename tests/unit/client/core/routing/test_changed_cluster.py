@@ -323,15 +323,6 @@ def test_the_boards_from_before_a_recovery_are_not_used_again(cluster, make_clie
         assert len(cluster.applied) == applied_count
 
 
-def test_nodes_before_0_10_0_are_named_and_get_no_write(cluster, make_client):
-    cluster.checks_id = False
-    with make_client(cluster.endpoints, timeout_s=1) as client:
-        with pytest.raises(Unavailable, match=r"runs a release before 0\.10\.0.*#from-a-release"):
-            client.put("a", "1")
-        assert len(client.status()) == 3
-    assert cluster.applied == []
-
-
 def test_a_watch_chooses_the_cluster_that_a_call_would_choose(
     cluster, make_client, make_cluster, monkeypatch
 ):

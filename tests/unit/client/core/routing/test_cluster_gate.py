@@ -8,14 +8,12 @@ import pytest
 
 from raftpi.client.core.routing.cluster_gate import ClusterGate
 from raftpi.client.core.routing.connection_events import ReplyReceived, WrongCluster
-from raftpi.client.core.routing.own_cluster import OLD_RELEASE, OTHER_CLUSTER, OwnCluster
+from raftpi.client.core.routing.own_cluster import OTHER_CLUSTER, OwnCluster
 from raftpi.transport.client_protocol import (
     DiscoverRequest,
     QueryRequest,
-    RejectedReply,
     StatusRequest,
     pack_request,
-    unpack_request,
 )
 from tests.unit.client.core.routing.test_own_cluster import HOME, OTHER, answer, at
 
@@ -107,26 +105,3 @@ def test_a_node_without_data_is_not_ready(net):
     net.send()
     event = net.hear_refusal(answer(0, 2, (), leads=False), condition="lost_memory")
     assert (event.reply.request_id, event.reply.reason) == (5, "lost memory")
-
-
-def probed():
-    """Return connections that have asked who leads for the first time, and the id in that frame."""
-    net = Connections()
-    assert net.send(DiscoverRequest(request_id=5)) == 0
-    return net, unpack_request(net.frames[0]).request_id
-
-
-def test_the_refusal_of_a_probe_is_the_answer_to_who_leads():
-    net, probe_id = probed()
-    event = net.hear(answer(HOME, 1), request_id=probe_id, is_refusal=True)
-    assert event.reply == replace(answer(HOME, 1)[1], request_id=5)
-    assert net.send(DiscoverRequest(request_id=6)) == 6
-
-
-def test_a_node_that_rejects_a_probe_is_too_old_unless_it_denies_the_key():
-    net, probe_id = probed()
-    rejection = (at(1), RejectedReply(request_id=probe_id, reason="no"))
-    assert net.hear(rejection) == WrongCluster(endpoint=at(1), request_id=5, reason=OLD_RELEASE)
-    denial = RejectedReply(request_id=5, reason="no", is_denied=True)
-    assert net.hear(rejection, is_denied=True).reply == denial
-    assert net.own.choice.cluster_id == 0

@@ -6,7 +6,6 @@ from raftpi.client.core.watching import watch_calls
 from raftpi.client.core.watching.watch_calls import ELECTION_US
 from raftpi.client.core.watching.watch_state import WatchEvent, WatchState
 from raftpi.command import Put
-from raftpi.coordination import FEATURE_LEVEL
 from raftpi.kv import state_machine, watch_buffer
 from raftpi.verification.sim.client_machine import ClientMachine, VirtualCaller
 from raftpi.verification.sim.client_network import TrafficObserver
@@ -46,7 +45,7 @@ class Program:
 @pytest.fixture
 def cluster():
     """A cluster whose snapshots have the valve open. It is closed."""
-    cluster = VirtualCluster(3, seed=3, feature_level=FEATURE_LEVEL, snapshot_entry_count=50)
+    cluster = VirtualCluster(3, seed=3, snapshot_entry_count=50)
     cluster.elect()
     cluster.run_for_us(200_000)
     session = Session(cluster)
