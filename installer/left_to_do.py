@@ -3,9 +3,8 @@
 from collections.abc import Collection, Sequence
 
 from installer import old_addresses, plan
-from installer.members import current, of_leader
+from installer.members import of_leader
 from installer.rules import left_to_do as rules
-from installer.rules.health import unfinished_upgrade
 from installer.rules.restore import is_restoring
 from installer.session import Session
 from installer.state import State
@@ -28,7 +27,6 @@ def after_playbooks(session: Session, before: Sequence[State], after: Sequence[S
     lines = [
         *plan.left_to_do(after, [b for b in session.listed if b.name not in keys]),
         *old_addresses.reminders(after),
-        *(line for one in current(after)[:1] for line in unfinished_upgrade(one.text("status"))),
     ]
     if has_new_keys:
         lines += rules.NEW_KEYS

@@ -26,9 +26,6 @@ def find_key() -> str:
     # The owner may have copied a trusted.toml with new node keys there.
     if note and note.directory in known:
         return str(note.directory / known_clusters.KEY_NAME)
-    # A clone has no note before its first `make boards` with this release.
-    if len(known) == 1 and not note:
-        return str(known[0] / known_clusters.KEY_NAME)
     raise UsageError(NO_CLUSTER)
 
 

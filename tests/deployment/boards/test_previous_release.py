@@ -1,4 +1,4 @@
-"""A cluster of the previous release is upgraded, taken back and upgraded for good, while in use."""
+"""A cluster of the previous release is upgraded, taken back and upgraded again, while in use."""
 
 import json
 import sys
@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import raftpi
-from raftpi.coordination import COORDINATION_LEVEL, FEATURE_LEVEL
+from raftpi.coordination import FEATURE_LEVEL
 from tests.deployment.boards.background import running
 from tests.deployment.boards.bench.bench import Bench
 from tests.deployment.boards.board_cluster import BoardCluster
@@ -59,7 +59,7 @@ def versions(owner: Owner) -> list[str]:
     """Return the version of each board, from `raftpi upgrade status`."""
     owner.wait_until_healthy()
     status = ask(owner, "upgrade", "status")
-    assert status["level"] == COORDINATION_LEVEL
+    assert status["level"] == FEATURE_LEVEL
     return [node["version"] for node in sorted(status["nodes"], key=lambda node: node["id"])]
 
 
@@ -74,14 +74,12 @@ def doctor(owner: Owner, number: int) -> str:
     return owner.cluster.board(number).attempt("/usr/local/bin/raftpi", "doctor", "--json").stdout
 
 
-def upgrade_for_good(owner: Owner) -> None:
-    """Upgrade and finish. Then the playbook refuses the previous release."""
+def upgrade_again(owner: Owner, plain: dict[str, Any]) -> None:
+    """The history of a key has outlasted the upgrade and the way back."""
     owner.play("upgrade.yml")
-    assert ask(owner, "upgrade", "finish") == {"level": FEATURE_LEVEL}
-    assert "raftpi upgrade finish" not in owner.play("upgrade.yml").printed
-    back = owner.deployment.run_playbook("-e", f"raftpi_wheel={owner.old_wheel}")
-    assert (back.exit_code != 0, bool(back.changes)) == (True, False)
-    assert "there is no way back" in " ".join(back.printed.split())
+    assert versions(owner) == [raftpi.__version__] * 3
+    changes = ask(owner, "history", plain["key"])["changes"]
+    assert [(one["revision"], one["value"]) for one in changes] == [(plain["revision"], "1")]
 
 
 def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: Path) -> None:
@@ -111,8 +109,7 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         assert f"some run raftpi {old}" in doctor(owner, 1)
         assert f"some run raftpi {new}" in doctor(owner, 2)
 
-        printed = owner.play("upgrade.yml").printed
-        assert "raftpi upgrade finish" in printed.rpartition("Left to do:")[2]
+        owner.play("upgrade.yml")
         assert versions(owner) == [new] * 3
         check_gateways(owner)
         assert "some run raftpi" not in doctor(owner, 1)
@@ -128,7 +125,7 @@ def test_upgrade_and_back_with_keys_a_lease_and_a_lock(owner: Owner, tmp_path: P
         assert stored() == before
         owner.check_use()
 
-        upgrade_for_good(owner)
+        upgrade_again(owner, plain)
         assert stored() == before
         owner.check_use()
         writing.wait_for_progress()

@@ -70,10 +70,10 @@ def _members():
     return [{"id": n, "name": f"pi{n}", "peer": f"tcp://pi{n}.local:7101"} for n in (1, 2, 3)]
 
 
-def status(level=3):
-    """Return the output of `raftpi status --json` for boards that know feature level 3."""
+def status():
+    """Return the output of `raftpi status --json` for three healthy boards."""
     usual = {"online": True, "condition": "running", "leader": 1, "standing": "voter"}
-    usual |= {"level": level, "known_level": 3}
+    usual |= {"level": 3, "known_level": 3}
     first, *others = (one | usual | {"heard_us_ago": 0} for one in _members())
     times = {"quorum_silence_us": 0, "election_max_us": 1, "commit_index": 1, "term": 1}
     return json.dumps({"nodes": [first | times | {"role": "leader", "peers": others}, *others]})

@@ -13,7 +13,7 @@ from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
 from raftpi.errors import UsageError
 from raftpi.web.tokens import Tokens
-from tests.deployment.installer.boards import LAPTOP, RUNNING, state, status, three
+from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
 
 RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 
@@ -124,20 +124,6 @@ def test_only_a_new_cluster_gets_commands_to_try(monkeypatch, capsys, is_new):
     ansible.survey = {"has_data": not is_new}
     ansible.make_boards("YES=1")
     assert ("raftpi put temperature" in capsys.readouterr().out) == is_new
-
-
-@pytest.mark.parametrize("level", [2, 3])
-def test_an_unfinished_upgrade_is_left_to_do(level):
-    session = Session(request.parse([]), FakeAnsible(), ExitStack())
-    states = three(texts={"status": status(level)})
-    session.left += left_to_do.after_playbooks(session, states, states)
-    printed = left_to_do.text(session, [])
-    left = """
-    Finish the upgrade when you are sure that you will keep this release:
-        raftpi upgrade finish
-    This allows the history of keys (`raftpi history`, `revert` and `forget`).
-    Afterwards the boards cannot go back to an earlier release."""
-    assert printed.partition("Left to do:")[2] == (left if level == 2 else "")
 
 
 @pytest.fixture

@@ -258,6 +258,11 @@ def test_a_clone_follows_its_files_to_the_first_directory(computer, school):
     assert known_clusters.directories() == [computer.first]
 
 
+def test_a_new_clone_shows_no_cluster_of_another_clone(computer, house):
+    with pytest.raises(UsageError, match="knows no cluster"):
+        computer.shown("new")
+
+
 def test_the_show_prefers_the_clone_to_the_variable(computer, house, school, monkeypatch):
     monkeypatch.setenv("RAFTPI_KEY", str(computer.first / "client.key"))
     assert computer.shown("school") == {school.node_key}
@@ -284,8 +289,8 @@ def test_the_directories_of_an_earlier_release_stay_current(computer, house, sch
     shutil.copy(computer.first / "trusted.toml", computer.first / "cluster-1")
     for note in computer.home.glob("*/ansible/known-cluster.json"):
         note.unlink()
-    assert computer.shown("house") == {house.node_key}
     assert computer.make("house", house, "PLAYBOOK=rotate-keys") == 0
+    assert computer.shown("house") == {house.node_key}
     assert computer.known() == [house.node_key]
     assert computer.make("school", school, "PLAYBOOK=rotate-keys") == 0
     assert computer.known() == [house.node_key, school.node_key]

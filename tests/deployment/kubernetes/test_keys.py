@@ -193,7 +193,7 @@ def has_access(root, public):
 @pytest.mark.parametrize("name", CLIENTS)
 @pytest.mark.parametrize("has_own_key", [False, True], ids=["removed", "with its own key"])
 def test_the_key_of_a_removed_client_is_destroyed(fake_api, mounted, name, has_own_key):
-    """So the Job of 0.10.0, which trusts any key in the Secret, cannot bring it back either."""
+    """So no Job can bring it back, whatever that Job knows of the removal."""
     run(fake_api.client())
     old, before = public_of(mounted(), name), secret_entries(fake_api)
     own = CLIENTS[name] | {"public": make_key_pair().public}

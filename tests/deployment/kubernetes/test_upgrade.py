@@ -1,6 +1,6 @@
-"""An installation of the last release is upgraded under a writer, and then loses its DNS.
+"""An installation of the last release is upgraded and rolled back under a writer.
 
-The second test continues the first.
+The second test continues the first, with the upgraded installation, which loses its DNS.
 """
 
 import re
@@ -10,16 +10,17 @@ from functools import partial
 
 import pytest
 
+import raftpi
 from raftpi.coordination import FEATURE_LEVEL
 from tests.deployment.boards.clock import now_us
 from tests.deployment.kubernetes import image
 from tests.deployment.kubernetes.bench import images
 from tests.deployment.kubernetes.bench.cluster import ROUTER_ADDRESS
 from tests.deployment.kubernetes.bench.sandbox import ADDRESS, PROJECT
-from tests.deployment.kubernetes.release import CHART, NAME, Release
+from tests.deployment.kubernetes.release import CHART, NAME, RELEASE, Release
 from tests.deployment.kubernetes.test_chart import CHANGE_S, REQUEST
 from tests.deployment.kubernetes.writer_pod import PYTHON, WriterPod
-from tests.integration.compatibility.versions import RELEASES
+from tests.integration.compatibility.versions import RELEASES, VERSIONS
 
 pytestmark = pytest.mark.soak
 COMMIT = RELEASES[-1]
@@ -53,19 +54,24 @@ def without_comments(secrets):
     }
 
 
-def test_the_released_chart_is_upgraded_while_a_released_program_writes(release, table):
+def test_the_released_chart_is_upgraded_and_rolled_back_under_a_released_writer(release, table):
     writer = WriterPod(release, RELEASED_IMAGE)
     writer.start()
     replicas = [node["replica_id"] for node in release.wait_until_whole(3)]
-    old, secrets, start_us = release.uids(), release.secrets(), now_us()
+    secrets, start_us = release.secrets(), now_us()
+    upgrade = partial(release.upgrade, f"image.tag={images.FIRST_TAG}")
+    roll_back = partial(release.run, "helm", "rollback", RELEASE)
+    new, released = raftpi.__version__, VERSIONS[COMMIT]
 
-    release.upgrade(f"image.tag={images.FIRST_TAG}")
+    for change, version in ((upgrade, new), (roll_back, released), (upgrade, new)):
+        old = release.uids()
+        change()
+        nodes = release.wait_until_whole(3, without=old)
+        assert [node["replica_id"] for node in nodes] == replicas
+        assert {(node["version"], node["level"]) for node in nodes} == {(version, FEATURE_LEVEL)}
 
-    assert [node["replica_id"] for node in release.wait_until_whole(3, without=old)] == replicas
-    finished = release.kubectl("exec", min(release.pods()), "--", "raftpi", "upgrade", "finish")
-    assert f"feature level {FEATURE_LEVEL}" in finished
     pause_s, count = writer.longest_pause_s(start_us), writer.assert_nothing_lost()
-    table.append(f"upgrade from {COMMIT}: longest pause {pause_s:.2f} s, {count} writes")
+    table.append(f"upgrade from {COMMIT} and back: longest pause {pause_s:.2f} s, {count} writes")
     assert without_comments(release.secrets()) == without_comments(secrets)
     assert pause_s <= CHANGE_S
 

@@ -1,4 +1,4 @@
-"""Nodes and libraries from before the floor are refused with the remedy, and change nothing."""
+"""A library that cannot name its cluster is refused with the remedy, and changes nothing."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -6,10 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.compatibility.versions import (
-    FLOOR,
-    RELEASES,
     TODAY,
-    VERSIONS,
     Version,
     release_from_history,
 )
@@ -19,8 +16,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def older(tmp_path_factory: pytest.TempPathFactory) -> Version:
-    commit = RELEASES[RELEASES.index(FLOOR) - 1]
-    return release_from_history(commit, tmp_path_factory.mktemp("older"))
+    return release_from_history("55bb5ae3", tmp_path_factory.mktemp("older"))
 
 
 @pytest.fixture
@@ -37,13 +33,5 @@ def test_an_older_library_says_that_it_must_be_upgraded(
     for words in (("put", "mode", "eco"), ("watch", "mode")):
         done = older.end("-m", "raftpi", *words, "--timeout", "30", *where)
         assert done.returncode == 1
-        assert f"on this computer is older than {VERSIONS[FLOOR]}" in done.stderr
+        assert "on this computer is older than 0.10.0" in done.stderr
     assert TODAY.raftpi("list", "--timeout", "30", *where) == ""
-
-
-def test_an_older_node_is_named_with_the_steps(older: Version, where: tuple[str, str]) -> None:
-    older.raftpi("cluster", "start", "--nodes", "1", "--no-web", *where)
-    done = TODAY.end("-m", "raftpi", "put", "mode", "eco", "--timeout", "2", *where)
-    assert done.returncode == 4
-    assert f"it runs a release before {VERSIONS[FLOOR]}" in done.stderr
-    assert older.raftpi("list", "--timeout", "30", *where) == ""

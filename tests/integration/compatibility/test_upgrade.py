@@ -1,4 +1,4 @@
-"""A full cluster of the last release is upgraded, taken back, upgraded and finished, in use."""
+"""A full cluster of level 2 is upgraded, gets level 3 unasked, and is taken back, in use."""
 
 import json
 import subprocess
@@ -14,11 +14,12 @@ from raftpi.errors import Refused
 from raftpi.local_cluster.cluster import LocalCluster
 from raftpi.status import NodeStatus
 from tests.integration.compatibility.test_mixed_versions import NODES, restart, start_all
-from tests.integration.compatibility.versions import LIMIT_S, TODAY, Version
-from tests.support.waiting import wait_for
+from tests.integration.compatibility.versions import LIMIT_S, TODAY, Version, release_from_history
+from tests.support.waiting import wait_for, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 LIMIT_BYTES = 200_000
+LAST_WITH_LEVEL_2 = "70bb7452"
 
 # It holds a lock, and counts up a key of a fixed size. Each swap succeeds only if the one before is
 # still there. For each line of input, it waits for 20 more swaps, and prints its state.
@@ -72,11 +73,14 @@ with Client(sys.argv[1:], timeout_s={LIMIT_S}) as client:
 
 @pytest.fixture
 def directory(release: Version, tmp_path: Path) -> Iterator[Path]:
-    """A running cluster of the release with a small data limit."""
+    """A running cluster of the release with a small data limit, whose upgrade was not finished."""
     made = tmp_path / "cluster"
+    founder = release_from_history(LAST_WITH_LEVEL_2, tmp_path / "founder")
     try:
-        start_all(made, release)
-        release.raftpi("cluster", "stop", "--dir", str(made))
+        start_all(made, founder)
+        # This needs level 2, so the cluster does not stop below it.
+        founder.raftpi("put", "guest", "0", "--ttl", "1h", "--timeout", "30", "--dir", str(made))
+        founder.raftpi("cluster", "stop", "--dir", str(made))
         for config in made.glob("pi*/raftpi.toml"):
             with config.open("a", encoding="utf-8") as file:
                 file.write(f"\n[store]\nlimit_bytes = {LIMIT_BYTES}\n")
@@ -127,24 +131,27 @@ def test_nothing_is_lost_and_the_cluster_gets_no_fuller(release: Version, direct
         [(_, size_bytes)] = before = levels_and_sizes()
         assert before == {(COORDINATION_LEVEL, size_bytes)}
 
-        for version in (TODAY, release, TODAY):
-            for node in NODES:
-                restart(directory, node, version)
-                assert levels_and_sizes() == before
         with pytest.raises(Refused, match="raftpi upgrade finish"):
             client.history("count")
+
+        raised = {(FEATURE_LEVEL, size_bytes)}
+        for node in NODES:
+            restart(directory, node, TODAY)
+            assert levels_and_sizes() <= before | raised
+        wait_until(lambda: levels_and_sizes() == raised, "the leader raises the level unasked")
         assert client.finish_upgrade() == FEATURE_LEVEL
-        assert levels_and_sizes() == {(FEATURE_LEVEL, size_bytes)}
-        restart(directory, "1", TODAY)
-        assert levels_and_sizes() == {(FEATURE_LEVEL, size_bytes)}
+        for node in NODES:
+            restart(directory, node, release)
+            assert levels_and_sizes() == raised
 
         last = ask_user("last")
         assert int(client.get("count").text) == last["count"]
-        assert int(client.history("count").changes[-1].value) == last["count"]
+        kept = [int(one.value) for one in client.history("count").changes]
+        assert kept == list(range(last["count"] - 9, last["count"] + 1))
         assert [one.token for one in client.locks("heater")] == [token]
         assert client.list("full/") == stored
         client.delete_prefix("full/5000/")
-        release.run("-c", LEASES_AND_LOCKS, *endpoints)
+        TODAY.run("-c", LEASES_AND_LOCKS, *endpoints)
         user.stdin.close()
         assert user.wait(LIMIT_S) == 0
         assert client.locks() == []

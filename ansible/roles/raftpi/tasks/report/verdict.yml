@@ -18,7 +18,7 @@
     msg: "{{ ['Left to do:'] + raftpi_left_lines }}"
   vars:
     raftpi_left_lines: >-
-      {{ raftpi_unsafe_lines | default([]) + raftpi_status.stdout | default('') | raftpi_unfinished_upgrade
+      {{ raftpi_unsafe_lines | default([])
       + ([] if ansible_check_mode else raftpi_surveys | list | raftpi_left_to_do(hostvars)) }}
   when: raftpi_left_lines != []
   run_once: true
