@@ -137,9 +137,13 @@ class Writing:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotSaved:
-    """A snapshot of the own state machine is durable, so the entries in it can be compacted."""
+    """A snapshot of the own state machine is durable, so the entries in it can be compacted.
+
+    The entries up to `forgotten_index` may have forgotten values, so none of them is kept.
+    """
 
     snapshot: SnapshotMeta
+    forgotten_index: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -257,7 +257,7 @@ def _on_writing(state: ReplicaState, event: Writing) -> None:
 
 
 def _on_snapshot_saved(state: ReplicaState, event: SnapshotSaved) -> None:
-    snapshots.compact(state, event.snapshot)
+    snapshots.compact(state, event.snapshot, event.forgotten_index)
 
 
 def _on_chunk_read(state: ReplicaState, event: ChunkRead) -> None:

@@ -14,10 +14,11 @@ from raftpi.raft.ready import ChunkWanted, Role
 from raftpi.raft.state import SLOW_LINK_US_PER_BYTE, Progress, ProgressState, ReplicaState
 
 
-def compact(state: ReplicaState, snapshot: SnapshotMeta) -> None:
+def compact(state: ReplicaState, snapshot: SnapshotMeta, forgotten_index: int) -> None:
     """Remove the entries that a durable snapshot contains, except the last few.
 
-    Those are kept for followers that lag only a little, which then need no snapshot.
+    Those are kept for followers that lag only a little, which then need no snapshot. None up to
+    `forgotten_index` is kept.
     """
     if snapshot.index <= state.snapshot_index:
         return
@@ -26,9 +27,8 @@ def compact(state: ReplicaState, snapshot: SnapshotMeta) -> None:
     log = state.log
     first_kept = snapshot.index + 1
     size_bytes = 0
-    while first_kept > log.first_index and snapshot.index + 1 - first_kept < (
-        state.limits.trailing_count
-    ):
+    lowest = max(log.first_index, forgotten_index + 1)
+    while first_kept > lowest and snapshot.index + 1 - first_kept < (state.limits.trailing_count):
         size_bytes += log.entry(first_kept - 1).size_bytes()
         if size_bytes > state.limits.trailing_bytes:
             break

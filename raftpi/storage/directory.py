@@ -24,7 +24,7 @@ _TORN_COPY = re.compile(r"torn-\d+-\d+\.bin")
 _BACKUP = re.compile(r"before-repair-\d+(-\d+\.bin|\.snap)")
 _SNAPSHOT = re.compile(r"(\d{16})\.snap")
 _RESERVE = re.compile(r"reserve")
-_UNFINISHED_SNAPSHOT = re.compile(r"\d{16}-(own|received)\.new")
+_UNFINISHED_SNAPSHOT = re.compile(r"(\d{16})-(?:own|received)\.new")
 _SET_ASIDE = re.compile(r"set-aside-([1-9]\d*)")
 _UNFINISHED_SET_ASIDE = re.compile(r"set-aside-([1-9]\d*)\.unfinished")
 # Exists if a file system is mounted at the data directory itself.
@@ -103,6 +103,10 @@ class DataDirectory:
     def unfinished_snapshots(self) -> list[str]:
         """Return the paths of snapshots whose writing was interrupted."""
         return self._paths(self.snapshots_path, _UNFINISHED_SNAPSHOT)
+
+    def unfinished_snapshot_indexes(self) -> list[int]:
+        """Return the indexes of the snapshots that are being written, in ascending order."""
+        return self._numbers(self.snapshots_path, _UNFINISHED_SNAPSHOT)
 
     def torn_copies(self) -> list[str]:
         """Return the paths of the copies of torn batches, oldest first."""

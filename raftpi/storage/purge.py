@@ -2,9 +2,10 @@
 
 The steps are those with which the scrub replaces a corrupt segment: the log continues in a new
 segment, a snapshot that reaches up to that segment is read back from the disk, and only then older
-segments and snapshots are deleted. At last the reserve is zeroed, since it may be an old snapshot.
-Each step follows from the files, so the work goes on after a crash. Nothing outside the log and the
-snapshots is touched, such as data that a restore or a repair has set aside.
+segments and snapshots are deleted, and the copies of torn batches of those segments. The node must
+finish or discard an older snapshot that it is writing or receiving. At last the reserve is zeroed,
+since it may be an old snapshot. Each step follows from the files, so the work goes on after a
+crash. Nothing else is touched, such as data that a restore or a repair has set aside.
 """
 
 from collections.abc import Iterator
@@ -31,6 +32,11 @@ class PurgeStep:
     needed_index: int = 0
     corruption: str = ""
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the work waits for the node, or for free space."""
+        return not (self.is_done or self.can_go_on)
+
 
 class Purger:
     """Does the work in short steps. Call it only where `append` is called, like the scrub."""
@@ -50,10 +56,15 @@ class Purger:
         store = self._store
         if store._segment is None or store._failure:
             return PurgeStep()
+        # The entries that a snapshot from the leader has voided may have any earlier value.
+        last_old_index = max(index, store._end.span.base_index)
         try:
-            if self._has_older_files(index):
+            if self._has_older_files(index, last_old_index):
                 self._zeroed_bytes = 0
-                return self._replace_files(index)
+                return self._replace_files(last_old_index)
+            if any(one < index for one in store._directory.unfinished_snapshot_indexes()):
+                return PurgeStep()
+            self._delete_torn_copies()
             return self._zero_reserve()
         except NoSpace:
             return PurgeStep()
@@ -61,10 +72,10 @@ class Purger:
             store._failure = store._failure or "the removal of forgotten values failed"
             raise
 
-    def _has_older_files(self, index: int) -> bool:
+    def _has_older_files(self, index: int, last_old_index: int) -> bool:
         directory = self._store._directory
         first_indexes = dict(self._log.segment_starts)
-        has_older_entries = first_indexes.get(directory.generations()[0], 0) <= index
+        has_older_entries = first_indexes.get(directory.generations()[0], 0) <= last_old_index
         return has_older_entries or any(one < index for one in directory.snapshot_indexes())
 
     def _replace_files(self, index: int) -> PurgeStep:
@@ -93,6 +104,14 @@ class Purger:
         self._verification = None
         log.delete_up_to_newest()
         return PurgeStep(can_go_on=True)
+
+    def _delete_torn_copies(self) -> None:
+        disk, directory = self._store._disk, self._store._directory
+        first_kept = directory.torn_copy_path(directory.generations()[0], 0)
+        for path in directory.torn_copies():
+            if path < first_kept:
+                disk.remove(path)
+                disk.sync_directory(directory.log_path)
 
     def _slices_of(self, index: int) -> Iterator[int]:
         disk, directory = self._store._disk, self._store._directory

@@ -331,8 +331,10 @@ class SnapshotReceiver:
 
     def abandon(self) -> list[DiskJob]:
         """Discard the incomplete snapshot."""
-        if self._snapshot is None:
-            return []
+        return [] if self._snapshot is None else self.discard()
+
+    def discard(self) -> list[DiskJob]:
+        """Like `abandon`, but also for a file that was begun just before `no_space`."""
         self._forget()
         self._jobs_under_way_count += 1
         return [DiscardSnapshot(origin=SnapshotOrigin.RECEIVED)]
@@ -376,6 +378,9 @@ class NodeSnapshots:
         self._budget = budget
         self.unused = self._receiver.unused
         self._lacks_space = False
+        # Whether the next snapshot must not be put off, and the last forget in the unfinished one.
+        self._is_urgent = False
+        self._forgotten_index = 0
         self._jobs: list[DiskJob] = []
 
     @property
@@ -412,16 +417,19 @@ class NodeSnapshots:
         self._maker.add_unused_log_bytes(unused_bytes)
 
     def begin_if_due(
-        self, machine: SnapshotMachine, applied_index: int, configuration: tuple[int, Configuration]
+        self, machine: NodeMachine, applied_index: int, configuration: tuple[int, Configuration]
     ) -> None:
         """Begin a snapshot of the machine if enough entries were applied since the last one.
 
         A new snapshot replaces the file that a slow follower may be receiving, which would have to
-        start again and might never catch up. So a leader puts it off for a while in that case.
+        start again and might never catch up. So a leader puts it off for a while in that case,
+        unless it was requested: the follower may be unable to catch up at all.
         """
         maker = self._maker
         self.may_be_due = maker.is_due()
-        if not self.may_be_due or (self._raft.has_follower_catching_up and not maker.is_overdue()):
+        if not self.may_be_due:
+            return
+        if self._raft.has_follower_catching_up and not (self._is_urgent or maker.is_overdue()):
             return
         if not self._budget.allows("begin snapshot"):
             return
@@ -432,12 +440,14 @@ class NodeSnapshots:
             configuration_index=index,
             configuration=in_force,
         )
+        self._is_urgent = False
+        self._forgotten_index = machine.forgotten_revision
         self._jobs.extend(maker.begin(machine, snapshot))
 
     def request_own(self, is_wanted: bool) -> None:
         """Request a snapshot of the machine if `is_wanted`, even after few entries."""
         if is_wanted:
-            self.may_be_due = True
+            self.may_be_due = self._is_urgent = True
             self._maker.request()
 
     def read_chunks(self, chunks: Sequence[ChunkWanted]) -> None:
@@ -482,7 +492,7 @@ class NodeSnapshots:
             jobs, snapshot = self._maker.job_done(done)
             self._jobs.extend(jobs)
             if snapshot is not None:
-                self._driver.step(SnapshotSaved(snapshot), now_us)
+                self._driver.step(SnapshotSaved(snapshot, self._forgotten_index), now_us)
             return snapshot
         return self._on_received(done, now_us)
 
@@ -510,6 +520,10 @@ class NodeSnapshots:
     def discard_own(self) -> None:
         """Discard the unfinished snapshot, because the leader's snapshot replaces the state."""
         self._jobs.extend(self._maker.abandon())
+
+    def discard_received(self) -> None:
+        """Discard what a broken transfer has left on the disk, if anything."""
+        self._jobs.extend(self._receiver.discard())
 
     def _on_chunk_read(self, done: JobDone, now_us: int) -> None:
         if not isinstance(done.job, ReadChunk) or done.chunk is None:
