@@ -20,7 +20,7 @@ import math
 import re
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Container, Hashable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Container, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from http import HTTPStatus
 from urllib.parse import parse_qsl, urlencode, urlsplit
@@ -74,8 +74,9 @@ IMAGE_POLICY = b"default-src 'none'; style-src 'unsafe-inline'"
 class AccessControl:
     """ASGI middleware that passes only permitted requests to the application.
 
-    The application finds `user`, `role` and, for the role "limited", `rights` in `scope["state"]`.
-    It may put the reason for a 403 there as `refusal`.
+    The application finds `user`, `role` and, for the role "limited", `rights` in `scope["state"]`,
+    and the `token` if there is one. It may put the reason for a 403 there as `refusal`. While the
+    gateway runs, `on_tokens` gets the valid tokens every `TOKEN_FILE_S`.
     """
 
     def __init__(
@@ -101,6 +102,7 @@ class AccessControl:
         self._uploads = ByteBudget(UPLOADS_BYTES)
         self._stream_count = 0
         self._board = config.me.name
+        self.on_tokens: Callable[[Sequence[Token]], None] = lambda tokens: None
         self.use_members(config)
 
     def use_members(self, config: Config) -> None:
@@ -179,6 +181,7 @@ class AccessControl:
     async def _follow_tokens(self) -> None:
         """Read a changed file also without a request, or a later mistake would undo a removal."""
         while self._tokens is not None:
+            self.on_tokens(self._tokens.tokens)
             await asyncio.sleep(TOKEN_FILE_S)
             self._tokens.refresh()
             if self.removed is not None:
@@ -378,7 +381,7 @@ def _admit(scope: Scope, token: Token | None) -> None:
     if token is None:
         scope["state"].update(user="", role=ADMIN)
         return
-    scope["state"].update(user=token.name, role=token.role, rights=token.rights)
+    scope["state"].update(user=token.name, role=token.role, rights=token.rights, token=token)
     if (
         token.role == READ
         and scope["method"] not in READ_METHODS

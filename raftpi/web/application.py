@@ -34,6 +34,7 @@ from raftpi.web.endpoint import (
 )
 from raftpi.web.gateway import EventStream, EventSubscribers, Gateway
 from raftpi.web.large_bodies import DOWNLOADS_BYTES, ByteBudget
+from raftpi.web.token_revisions import TokenRevisions
 from raftpi.web.watches import SharedWatches
 
 
@@ -45,6 +46,7 @@ def make_application(gateway: Gateway) -> Starlette:
     )
     app.state.gateway = gateway
     app.state.watches = SharedWatches(gateway.client)
+    app.state.token_revisions = TokenRevisions(gateway.client)
     app.state.subscribers = EventSubscribers(gateway.feed, gateway.client, app.state.watches)
     app.state.downloads = ByteBudget(DOWNLOADS_BYTES)
     app.state.backup_lock = asyncio.Lock()

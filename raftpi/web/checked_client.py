@@ -23,7 +23,7 @@ from raftpi.coordination import (
 from raftpi.errors import LeaseLost, PermissionDenied, Refused, Timeout, Unavailable
 from raftpi.history import History, ReadHistory, Reverted
 from raftpi.rights import Message, Rights, lease_of
-from raftpi.web.watches import SharedWatches
+from raftpi.web.watches import NeedsReset, SharedWatches
 
 PAGE_TIMEOUT_US = 5_000_000
 
@@ -31,8 +31,15 @@ PAGE_TIMEOUT_US = 5_000_000
 class CheckedClient:
     """Calls of `AsyncClient` and `SharedWatches` that may raise PermissionDenied."""
 
-    def __init__(self, client: AsyncClient, watches: SharedWatches, rights: Rights | None) -> None:
-        """`rights` is None for an admin."""
+    def __init__(
+        self,
+        client: AsyncClient,
+        watches: SharedWatches,
+        rights: Rights | None,
+        needs_reset: NeedsReset | None,
+    ) -> None:
+        """`rights` and `needs_reset` are None for an admin."""
+        self._needs_reset = needs_reset
         self._client, self._watches, self._rights = client, watches, rights
 
     def check(self, message: Message) -> None:
@@ -63,11 +70,13 @@ class CheckedClient:
         self, wanted: Watch, wait_s: float
     ) -> tuple[KeyChange | LockState | None, int]:
         self.check(wanted)
-        return await self._watches.next_change(wanted, wait_s)
+        return await self._watches.next_change(wanted, wait_s, self._needs_reset)
 
     def stream(self, wanted: Watch, *, wants_last_known: bool) -> AsyncIterator[bytes]:
         self.check(wanted)
-        return self._watches.stream(wanted, wants_last_known=wants_last_known)
+        return self._watches.stream(
+            wanted, wants_last_known=wants_last_known, needs_reset=self._needs_reset
+        )
 
     async def submit(self, operation: Operation) -> Committed:
         self.check(operation)

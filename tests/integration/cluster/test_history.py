@@ -219,3 +219,15 @@ def leads(client, node_id):
         client.transfer(node_id)
         return any(one.id == one.leader == node_id for one in client.status())
     return False
+
+
+def test_a_gateway_knows_a_token_for_reading_before_its_first_watch(home):
+    anna = home.client("anna")
+    anna.put("home/door", "1234")
+    after = anna.get("home/door").revision - 1
+    anna.put("home/door", "5678")
+    url = f"{home._urls[2]}/v1/watch?prefix=home/door&after={after}"
+    headers = {"Authorization": f"Bearer {home._tokens['guest']}"}
+    with httpx.stream("GET", url, headers=headers, timeout=60, trust_env=False) as response:
+        first = next(line for line in response.iter_lines() if "home/door" in line)
+    assert '"1234"' in first

@@ -16,7 +16,7 @@ from starlette.types import Message
 
 from raftpi.client import AsyncClient
 from raftpi.command import Delete, Put
-from raftpi.coordination import ExpireLeases, Lock, Transaction, Watch
+from raftpi.coordination import ExpireLeases, Forget, Lock, Transaction, Watch
 from raftpi.errors import RaftpiError, Refused
 from raftpi.kv.watch_buffer import BUFFER_COUNT
 from raftpi.transport.client_protocol import QueryRequest, StateRequest
@@ -546,6 +546,27 @@ def run_on_node(cluster, node, scenario):
             await scenario(make_application(replace(cluster.gateway, client=client)))
 
     asyncio.run(run_with_client())
+
+
+@pytest.mark.parametrize("path", ["/v1/watch?prefix=valve&after=11", "/v1/kv/valve?after=11"])
+def test_an_idle_watch_gives_no_forgotten_value_to_a_later_request(cluster, node, path):
+    async def scenario(app):
+        gone = Caller(app, path)
+        while not any(request.wait_ms for _, request, _ in node._watches):
+            await asyncio.sleep(0.001)
+        gone.disconnect()
+        await gone.request
+        node.cluster.put(b"valve", b"hunter2")
+        while node._watches:
+            await asyncio.sleep(0.001)
+        await app.state.gateway.client.put(b"valve", b"closed")
+        await app.state.gateway.client.submit_command(Forget(name=b"valve"))
+        later = Caller(app, path)
+        while b"closed" not in later.body and not later.request.done():
+            await asyncio.sleep(0.001)
+        assert (b"hunter2" in later.body, b"closed" in later.body) == (False, True)
+
+    run_on_node(cluster, node, scenario)
 
 
 def test_only_a_stream_that_asks_gets_the_last_known_keys(cluster, node_without_majority):
