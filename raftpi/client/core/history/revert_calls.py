@@ -1,6 +1,7 @@
 """Putting keys back to a revision. The functions are calls as in `routing/caller.py`."""
 
 from raftpi.client.core.history import history_calls
+from raftpi.client.core.history.absence_proof import prove_absence
 from raftpi.client.core.history.revert_plan import RevertPlan, refuse_reserved
 from raftpi.client.core.list_calls import LeasedEntry, page_with_leases
 from raftpi.client.core.locking.lease_calls import run_command
@@ -68,9 +69,13 @@ def _plan(
     query = ReadHistory(prefix=name, exact=not is_prefix, after=to or 0)
     try:
         yield from history_calls.read_pages(caller, query, plan.take, until_us)
+        transaction, epoch = plan.transaction(), caller.epoch
+        yield from prove_absence(caller, plan, until_us)
     except Timeout as error:  # that would say that the revert may have been done
         raise Unavailable(f"nothing was changed: {error}") from error
-    return plan, plan.transaction()
+    if caller.epoch is not epoch:
+        raise Unavailable(history_calls.REPLACED)
+    return plan, transaction
 
 
 def _written_with_ttl(

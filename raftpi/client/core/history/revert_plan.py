@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from raftpi.command import Delete, Put
 from raftpi.coordination import RESERVED_PREFIX, TRANSACTION_COUNT, RevisionIs, Transaction
 from raftpi.errors import Refused
-from raftpi.history import ChangeKind, HistoryPage, KeyHistory, RevertedKey
+from raftpi.history import ChangeKind, Forgotten, HistoryPage, KeyHistory, RevertedKey
 from raftpi.text import named_keys
 
 # Each key needs a condition and an operation.
@@ -28,34 +28,39 @@ class RevertPlan:
 
     `to` is the revision to go back to. If it was None, the first page sets it to the revision
     before the last change of its key. `last_revisions` has that of each changed key's last change.
+    `first_creations` has the keys to delete that `absence_proof.py` must still check, each with the
+    revision of its oldest record.
     """
 
     def __init__(self, name: bytes, to: int | None, *, is_prefix: bool) -> None:
         self.to = to
         self.changes: list[RevertedKey] = []
         self.last_revisions: dict[bytes, int] = {}
-        self._name = name
-        self._is_prefix = is_prefix
+        self.first_creations: dict[bytes, int] = {}
+        self.forgotten: tuple[Forgotten, ...] = ()
+        self.name = name
+        self.is_prefix = is_prefix
         self._conditions: list[RevisionIs] = []
         self._with_ttl: list[bytes] = []
         self._size_bytes = 0
 
     def take(self, page: HistoryPage) -> None:
         """Add the keys of the next page."""
-        if not self._is_prefix and any(key.has_ttl for key in page.keys):
-            raise _ttl_refusal([self._name])
+        if not self.is_prefix and any(key.has_ttl for key in page.keys):
+            raise _ttl_refusal([self.name])
         if self.to is None:
             self.to = self._before_last_change(page)
-        elif not self._is_prefix and not any(key.revision or key.changes for key in page.keys):
+        elif not self.is_prefix and not any(key.revision or key.changes for key in page.keys):
             raise self._no_change(page)
         if self.to > page.revision:
             raise Refused(f"there is no revision {self.to} yet: the newest is {page.revision}")
         if self.to < page.complete_after:
-            single = "A single key may reach further. " if self._is_prefix else ""
+            single = "A single key may reach further. " if self.is_prefix else ""
             raise Refused(
-                f"the history of {named_keys([self._name])} reaches back only to revision "
+                f"the history of {named_keys([self.name])} reaches back only to revision "
                 f"{page.complete_after}, so nothing was changed. {single}{_USE_BACKUP}"
             )
+        self.forgotten = page.forgotten
         for key in page.keys:
             self._take_key(key, self.to)
         if len(self.changes) > KEY_COUNT or self._size_bytes > page.transaction_bytes:
@@ -84,7 +89,7 @@ class RevertPlan:
 
     def _no_change(self, page: HistoryPage) -> Refused:
         """Return the refusal for a single key that has no history."""
-        name = named_keys([self._name])
+        name = named_keys([self.name])
         exists = any(key.revision for key in page.keys)
         if exists:
             text = f"the history has no change of {name}"
@@ -93,7 +98,7 @@ class RevertPlan:
         text += f" after revision {page.complete_after}"
         if page.forgotten:
             return Refused(f"{text}: its old values were forgotten")
-        if self._name.endswith(b"/"):
+        if self.name.endswith(b"/"):
             return Refused(f"{text}. For all keys that start with it, revert it as a prefix")
         return Refused(f"{text}. {'' if exists else _NO_TTL_KEYS}{_USE_BACKUP}")
 
@@ -105,6 +110,8 @@ class RevertPlan:
         if not later or later[0].old_value == later[-1].value:
             return
         value = later[0].old_value
+        if value is None and len(later) == len(key.changes) and later[0].revision > to + 1:
+            self.first_creations[key.key] = later[0].revision
         self.changes.append(RevertedKey(key=key.key, old_value=later[-1].value, value=value))
         self.last_revisions[key.key] = later[-1].revision
         self._conditions.append(RevisionIs(key.key, key.revision))

@@ -5,6 +5,7 @@ import pytest
 from raftpi.client import Delete, Put
 from raftpi.coordination import Transaction
 from raftpi.errors import Refused, UsageError
+from raftpi.history import ReadHistory, pack_history_query, unpack_history_page
 from raftpi.kv import history_reads
 from raftpi.transport.client_protocol import CommandRequest, QueryRequest
 
@@ -137,6 +138,33 @@ def test_a_revert_that_cannot_be_whole_changes_nothing(cluster, client, change, 
     with pytest.raises(Refused, match=text):
         client.revert("room/", prefix=True, to=to, dry_run=dry_run)
     assert len(cluster.applied) == count
+
+
+def test_a_gap_on_a_later_page_counts(cluster, client):
+    to = client.transaction([Put(f"room/{name}", "1") for name in "abcdez"])
+    lost = client.transaction([Put(f"room/{name}", "2") for name in "abcdez"])
+    for number in range(10):
+        client.put("room/z", f"new {number}")
+    query = pack_history_query(ReadHistory(prefix=b"room/", exact=False))
+    first_page = unpack_history_page(cluster.machine.query(query))
+    assert first_page.has_more
+    assert first_page.complete_after < to
+    assert client.history("room/", prefix=True).complete_after == lost
+    wanted = content(client)
+    with pytest.raises(Refused, match=f"reaches back only to revision {lost},"):
+        client.revert("room/", prefix=True, to=to)
+    assert content(client) == wanted
+    client.revert("room/", prefix=True, to=lost)
+    assert content(client) == wanted | {"room/z": "2"}
+
+
+def test_a_new_key_is_deleted_also_if_its_prefix_was_forgotten_before(client):
+    client.put("room/a", "1")
+    to = client.forget("room/", prefix=True)
+    client.put("room/a", "2")
+    client.put("room/new", "1")
+    client.revert("room/", prefix=True, to=to)
+    assert content(client) == {"room/a": "1"}
 
 
 def test_the_last_change_of_a_key_with_a_ttl_is_refused_by_name(client):
