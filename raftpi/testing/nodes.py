@@ -58,7 +58,7 @@ class Nodes:
         return self.wait_for_leader()
 
     def reset(self) -> None:
-        """Make the cluster healthy, and delete all keys and locks."""
+        """Make the cluster healthy, and delete all keys, their history, and all locks."""
         try:
             is_whole = self._is_whole(self.heal())
         except RaftpiError:
@@ -72,6 +72,7 @@ class Nodes:
         with Client(self.endpoints, TIMEOUT_S) as client:
             _end_locks(client)
             client.delete_prefix("", allow_empty=True)
+            _forget_all(client)
 
     def take_journals(self) -> Iterator[tuple[str, str]]:
         """Yield the name of each node and the last lines that it has logged since the last call."""
@@ -89,6 +90,13 @@ class Nodes:
     def _kill_all(self) -> None:
         for node in self.local.nodes:
             self.local.kill(node.id)
+
+
+def _forget_all(client: Client) -> None:
+    """Forget the history of all keys. The prefix of a `forget` must not be empty."""
+    changes = client.history("", prefix=True).changes
+    for first_byte in sorted({change.key[:1] for change in changes}):
+        client.forget(first_byte, prefix=True)
 
 
 def _end_locks(client: Client) -> None:

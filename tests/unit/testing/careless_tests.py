@@ -29,6 +29,7 @@ def closed_at_the_end():
 @pytest.fixture(autouse=True)
 def begins_in_order(raftpi_client):
     assert (raftpi_client.list(), raftpi_client.locks()) == ([], [])
+    assert raftpi_client.history("", prefix=True).changes == ()
     assert sorted(node.name for node in raftpi_client.status()) == ["pi1", "pi2", "pi3"]
     assert max(node.voter_count for node in raftpi_client.status()) == 3
     kept_client().put("kept", "1")
@@ -50,6 +51,7 @@ def test_everything_finds_the_test_cluster(raftpi_cluster, raftpi_client):
 def test_keys_and_locks_are_left(raftpi_client):
     with Client() as client:
         client.put(b"\xff", "1", ttl_s=600)
+        client.put(b"\0", "1")
     kept_client().lock("heater", 600).acquire()
     threading.Thread(target=kept_client().lock("heater", 600).acquire, daemon=True).start()
     while raftpi_client.locks()[0].waiting_count == 0:
