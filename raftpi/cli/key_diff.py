@@ -7,6 +7,7 @@ from io import BytesIO
 from itertools import islice
 
 from raftpi.cli.output import print_line, shown
+from raftpi.cli.value_changes import change_lines, is_text
 from raftpi.formats.json_entries import json_text
 from raftpi.formats.units import shown_duration
 
@@ -66,15 +67,15 @@ def print_difference(difference: KeyDifference) -> None:
 
 
 def _diff_lines(old: bytes, new: bytes) -> Iterator[str]:
-    """Yield the lines of a unified diff without its file names, or one line with the sizes."""
+    """Yield the lines of a unified diff without its file names, or the sizes and the changes."""
     if old == new:
         return
     sizes = f"{len(old)} -> {len(new)} bytes"
-    if not (_is_text(old) and _is_text(new)):
-        yield f"binary: {sizes}"
-        return
-    if max(old.count(b"\n"), new.count(b"\n")) > MAX_LINE_COUNT:
-        yield f"more than {MAX_LINE_COUNT} lines: {sizes}"
+    is_binary = not (is_text(old) and is_text(new))
+    if is_binary or max(old.count(b"\n"), new.count(b"\n")) > MAX_LINE_COUNT:
+        yield f"binary: {sizes}" if is_binary else f"more than {MAX_LINE_COUNT} lines: {sizes}"
+        if old and new and b"\0" not in old + new:
+            yield from change_lines(old, new)
         return
     # Most values have no newline at their end, so that is only shown if it changes.
     is_end_changed = bool(old and new) and old.endswith(b"\n") != new.endswith(b"\n")
@@ -91,10 +92,3 @@ def _lines(text: bytes, *, marks_end: bool) -> list[str]:
     if lines and not marks_end and not text.endswith(b"\n"):
         lines[-1] += "\n"
     return lines
-
-
-def _is_text(value: bytes) -> bool:
-    try:
-        return "\0" not in value.decode()
-    except UnicodeDecodeError:
-        return False

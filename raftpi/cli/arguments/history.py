@@ -5,17 +5,18 @@ from raftpi.cli.parser import Commands, Parser, command, whole
 HISTORY = """\
 Print the last changes of a key, the oldest first: when, by whom, and from
 which value to which. The cluster keeps up to 10 changes of each key that has
-no TTL. Long values are cut; --json has them whole.
+no TTL. Of a long value, the changed lines are shown; --json has it whole.
 
 Times are local. A ? marks a time from a clock that no time server had set.
 The command needs the right to write the key."""
 REVERT = """\
 Undo the last change of a key, or put a key or a prefix back to a revision.
-Deleted keys come back, and keys that were created since are deleted.
+Deleted keys come back, and keys that were created since are deleted. With
+--prefix, it prints only the names of the keys; --dry-run shows the values.
 
 A revert is one transaction of at most 500 keys. It changes nothing if the
 history does not reach back far enough, or if a key that would change has a
-TTL, had a TTL at that revision, or is below one-board/.
+TTL, may have had a TTL at that revision, or is below one-board/.
 
 A revert is a change too, so a second `raftpi revert KEY` undoes the first."""
 FORGET = """\
