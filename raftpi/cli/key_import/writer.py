@@ -1,7 +1,6 @@
 """Writes any number of keys into a running cluster, in as few transactions as it allows."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain
 from typing import NamedTuple
 
 from raftpi.cli.key_import.target import TargetCluster
@@ -9,7 +8,7 @@ from raftpi.command import Delete, Put
 from raftpi.coordination import TRANSACTION_COUNT, Changed, Transaction
 from raftpi.errors import Refused
 
-# The largest transaction that is written. A cluster may allow less.
+# The size of the parts, if the keys need several transactions. A cluster may allow less.
 BATCH_BYTES = 128 * 1024
 # Each TTL needs a transaction of its own, so this many are sent at once, and share a sync. Only
 # small ones are: on Wi-Fi, all of them must arrive within the timeout.
@@ -38,12 +37,20 @@ class KeyWriter:
         self._target, self._values = target, values
         self._limit_count = TRANSACTION_COUNT
 
-    def delete_and_write(self, deleted: Iterable[bytes], lasting: Iterable[bytes]) -> None:
-        """Delete keys, and write keys without a TTL. A small change is one transaction.
+    def delete_and_write(self, deleted: Sequence[bytes], lasting: Sequence[bytes]) -> None:
+        """Delete keys, and write keys without a TTL, in one transaction if they fit into one.
 
-        The deletions come first, because those keys may have filled the store.
+        Otherwise the deletions come first, because those keys may have filled the store. The
+        writes that follow are still one transaction if they fit.
         """
-        self._run_all(chain(map(Delete, deleted), self._puts(lasting)), ttl_ms=0)
+        if self._fits(deleted, lasting):
+            self._run_whole([*map(Delete, deleted), *self._puts(lasting)])
+            return
+        self._run_all(map(Delete, deleted), ttl_ms=0)
+        if self._fits((), lasting):
+            self._run_whole(list(self._puts(lasting)))
+        else:
+            self._run_all(self._puts(lasting), ttl_ms=0)
 
     def write_expiring(self, groups: Sequence[ExpiringKeys]) -> None:
         """Write keys with a TTL. Each group gets one lease."""
@@ -53,6 +60,17 @@ class KeyWriter:
             groups = asyncio.run(self._write_small(groups))
         for group in groups:
             self._run_all(self._puts(group.keys), ttl_ms=group.ttl_ms)
+
+    def _fits(self, deleted: Sequence[bytes], written: Sequence[bytes]) -> bool:
+        """Return whether the cluster allows these changes in one transaction."""
+        if len(deleted) + len(written) > TRANSACTION_COUNT:
+            return False
+        size_bytes = sum(map(len, deleted)) + sum(map(_size_bytes, self._puts(written)))
+        return size_bytes <= self._target.value_limit_bytes()
+
+    def _run_whole(self, batch: Batch) -> None:
+        if batch:
+            self._run(batch, ttl_ms=0, lease=0)
 
     def _puts(self, keys: Iterable[bytes]) -> Iterator[Put]:
         return (Put(key=key, value=self._values[key]) for key in keys)
