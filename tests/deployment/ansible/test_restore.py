@@ -1,5 +1,7 @@
 """What restore.yml prints, and which boards no other playbook may start."""
 
+import json
+
 import pytest
 
 from installer.rules import left_to_do, restore
@@ -49,3 +51,45 @@ def test_plain_ansible_names_the_steps_after_a_removal_and_new_keys(before, has_
     text = "\n".join(left_to_do.after_site(["pi1", "pi2"], {"pi1": board, "pi2": board}))
     assert text.count("terminate-user bob") == 1
     assert ("trusted.toml" in text) == has_new_keys
+
+
+BOARDS = [{"host": f"h{n}", "name": f"pi{n}"} for n in (1, 2, 3)]
+
+
+def exported(keys):
+    lines = (json.dumps({"key": key, "value": value}) for key, value in keys.items())
+    return {"rc": 0, "stdout": "\n".join(lines)}
+
+
+def stored(*results):
+    """Return hostvars with the exit code of `recover` and the result of `export` of each board."""
+    hostvars = {one["host"]: {} for one in BOARDS}
+    for one, (code, stops) in zip(hostvars.values(), results, strict=False):
+        one.update(_raftpi_stored_data={"rc": code}, _raftpi_stored_stops=stops)
+    return hostvars
+
+
+def test_the_owner_learns_what_stays_stopped():
+    lines = restore.restored_lines(MADE | {"stopped": ["pump"]})
+    assert lines[0] == "pump stays stopped, until `raftpi one-board start pump`"
+
+
+def test_the_stops_of_all_boards_reach_a_first_board_with_a_new_card():
+    keys = {"one-board/pump/wish": '{"is_stopped": true}', "one-board/{{ a }}": "{% b %}"}
+    more = keys | {"one-board/fan/wish": '{"is_stopped": false}', "one-board/a;b/wish": ""}
+    hostvars = stored((12, {"rc": 11, "stdout": ""}), (0, exported(keys)), (0, exported(more)))
+    text = restore.exported_stops(BOARDS, hostvars)
+    assert [tuple(json.loads(line).values()) for line in text.splitlines()] == list(more.items())
+    assert text.count("{") == len(more)
+    assert restore.unread_stops_error(BOARDS, hostvars, []) == ""
+    warning, *advice = restore.ended_stops_lines(text)
+    assert "Later stops of services and jobs have ended" in warning
+    assert [line.split()[-1] for line in advice] == ["a?b", "pump"]
+
+
+def test_a_board_with_data_that_does_not_tell_its_stops_ends_the_restore():
+    hostvars = stored((0, exported({})), (0, {"rc": 1, "stdout": "", "stderr": "no memory"}))
+    error = restore.unread_stops_error(BOARDS, hostvars, ["pi3"])
+    assert "on pi2 (no memory)" in error
+    assert error.endswith("raftpi_lost=pi3,pi2")
+    assert restore.unread_stops_error(BOARDS, hostvars, ["pi2"]) == ""

@@ -52,7 +52,11 @@
   # A board that could not be stopped must not just leave the play.
   any_errors_fatal: true
   vars:
-    raftpi_unread_data_error: "{{ raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_stored_data', raftpi_lost | raftpi_list) }}"
+    raftpi_unread_data_error: >-
+      {{ raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_stored_data', raftpi_lost | raftpi_list)
+      or raftpi_members | raftpi_unread_stops_error(hostvars, raftpi_lost | raftpi_list) }}
+    raftpi_old_stops: "{{ raftpi_members | raftpi_exported_stops(hostvars) }}"
+    raftpi_keeps_stops: "{{ '--stops-from' in _raftpi_restore_help.stdout }}"
     raftpi_is_restored: "{{ raftpi_unread_data_error == '' and hostvars[raftpi_restore_host].raftpi_restore_result.rc | default(1) == 0 }}"
   block:
     - name: Determine which boards are named as off
@@ -76,13 +80,29 @@
       changed_when: false
       failed_when: false
 
+    - name: Read which stops and runs of jobs each board knows
+      ansible.builtin.command:
+        argv: [/usr/local/bin/raftpi, export, one-board/, --directory, "{{ raftpi_data_directory }}", --before-failed-entry]
+      register: _raftpi_stored_stops
+      changed_when: false
+      failed_when: false
+
+    # The boards keep their release until the restore is done, and 0.11.0 has no such option.
+    - name: Ask whether the first board can keep them
+      ansible.builtin.command: /usr/local/bin/raftpi restore --help
+      register: _raftpi_restore_help
+      changed_when: false
+      failed_when: false
+      when: inventory_hostname == raftpi_restore_host
+
     - name: Make a new cluster from the backup
       ansible.builtin.command:
         argv: >-
           {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename]
-          + ['--start', '--json']
+          + ['--start', '--json'] + (['--stops-from=-'] if raftpi_keeps_stops and raftpi_old_stops else [])
           + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
           + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}
+        stdin: "{{ raftpi_old_stops if raftpi_keeps_stops else '' }}"
       register: raftpi_restore_result
       changed_when: true
       failed_when: false
@@ -126,5 +146,7 @@
 
     - name: Print what was restored
       ansible.builtin.debug:
-        msg: "{{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout | from_json | raftpi_restored_lines }}"
+        msg: >-
+          {{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout | from_json | raftpi_restored_lines
+          + ([] if raftpi_keeps_stops else raftpi_old_stops | raftpi_ended_stops_lines) }}
       when: inventory_hostname == raftpi_restore_host
