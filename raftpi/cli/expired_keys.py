@@ -1,4 +1,4 @@
-"""Takes the time that has passed since a backup from its keys, and tells the user."""
+"""Takes the time that has passed since a backup or an export from its keys, and tells the user."""
 
 from collections.abc import Iterator
 
@@ -6,8 +6,9 @@ from raftpi.cli.output import print_note
 from raftpi.client.lease_reads import TimeToLive
 from raftpi.command import Item
 from raftpi.kv.first_state import ExpiringItem
-from raftpi.recovery.backup_age import after, least_age_ms
+from raftpi.recovery.backup_age import after, least_age_ms, parse_made
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.key_documents import WRONG_DATE, DatedItem
 from raftpi.system import clock
 from raftpi.system.date import Date
 
@@ -19,21 +20,17 @@ LATE_MS, LATE_PERCENT = 600_000, 10
 class UnexpiredKeys:
     """The keys of a file that are not known to have expired at one moment.
 
-    `expired` has the others, once all keys were read.
+    `expired` has the others, once all keys were read. `has_age` then says whether the age of all
+    keys with a TTL is known. A key of unknown age gets all its time.
     """
 
     def __init__(self, source: KeyFile, now: Date, prefixes: tuple[bytes, ...] = (b"",)) -> None:
         """Only keys with these prefixes count."""
         self.expired: list[bytes] = []
         self._source, self._prefixes = source, prefixes
-        self._age_ms = least_age_ms(source.header, now)
-        self._now_us = clock.now_us()
-        self._has_ttls = False
-
-    @property
-    def has_age(self) -> bool:
-        """Whether it is known how old the file is. If not, its keys get all their time."""
-        return self._age_ms is not None
+        self.has_age = True
+        self._now, self._now_us = now, clock.now_us()
+        self._has_doubtful_date = False
 
     def __iter__(self) -> Iterator[Item]:
         """Read the file from its beginning. Raises what `KeyFile.items` does."""
@@ -44,8 +41,14 @@ class UnexpiredKeys:
             if not isinstance(item, ExpiringItem):
                 yield item
                 continue
-            self._has_ttls = True
-            if left := list(after([item], self._age_ms or 0)):
+            dated = item if isinstance(item, DatedItem) else self._source.header
+            if isinstance(item, DatedItem) and parse_made(item.made) is None:
+                raise self._source.mistake(WRONG_DATE)
+            age_ms = least_age_ms(dated, self._now)
+            if age_ms is None:
+                self.has_age = False
+                self._has_doubtful_date |= dated is not None
+            if left := list(after([item], age_ms or 0)):
                 yield from left
             else:
                 self.expired.append(item.key)
@@ -61,12 +64,13 @@ class UnexpiredKeys:
         return 0 <= late_ms <= LATE_MS + left_ms * LATE_PERCENT / 100
 
     def report(self) -> None:
-        """Say what has become of a backup's keys with a TTL, once all keys were read."""
+        """Say what has become of the keys with a TTL, once all keys were read."""
+        kind = "export" if self._source.header is None else "backup"
         if self.expired:
             count = len(self.expired)
-            print_note(f"keys that have expired since the backup are left out: {count}")
-        elif self._has_ttls and self._source.header is not None and not self.has_age:
+            print_note(f"keys that have expired since the {kind} are left out: {count}")
+        if self._has_doubtful_date:
             print_note(
-                "the age of the backup is unknown, because a clock was not synchronised then or is "
-                "not now. So any key that is written gets the whole time that was left then"
+                f"the age of the {kind} is unknown, because a clock was not synchronised then or "
+                "is not now. So any key that is written gets the whole time that was left then"
             )

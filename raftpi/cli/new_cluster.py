@@ -1,12 +1,13 @@
 """What `raftpi recover` and `raftpi restore` have in common: they make a new cluster."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from random import SystemRandom
 from typing import TYPE_CHECKING
 
 from raftpi.cli.output import counted_keys, print_json, print_line, print_note
+from raftpi.cli.shell_word import shell_word
 from raftpi.cli.target import ConfiguredTarget, as_owner, start_daemon
 from raftpi.errors import DirectoryRefused, UsageError
 from raftpi.formats.units import shown_duration
@@ -54,11 +55,16 @@ def origin_note(key_count: int, place: str) -> str:
 
 
 def start_and_print(
-    arguments: "Namespace", target: ConfiguredTarget, made: NewCluster, note: str = ""
+    arguments: "Namespace",
+    target: ConfiguredTarget,
+    made: NewCluster,
+    note: str = "",
+    *,
+    stopped: Sequence[str] = (),
 ) -> int:
     """Start the daemon if that is wanted, and print what to do next.
 
-    `note` says where the keys come from.
+    `note` says where the keys come from. `stopped` are the services and jobs to name as stopped.
     """
     for path in made.unread:
         print_note(
@@ -68,6 +74,8 @@ def start_and_print(
     if not arguments.json:
         if note:
             print_line(note)
+        for name in map(shell_word, stopped):
+            print_line(f"{name} stays stopped, until `raftpi one-board start {name}`")
         if made.lock_pause_ms:
             print_line(
                 f"the new cluster grants locks {shown_duration(1000 * made.lock_pause_ms)} after "
@@ -86,6 +94,7 @@ def start_and_print(
                 "lock_pause_ms": made.lock_pause_ms,
                 "set_aside": made.set_aside or None,
                 "origin": note or None,
+                **({"stopped": stopped} if stopped else {}),
             }
         )
         return 0

@@ -151,16 +151,18 @@ def is_stopped(client: "Client", name: str) -> bool:
     return read_stop_or_start(client, name).is_stopped
 
 
+def stopped_name(key: bytes, value: bytes) -> str | None:
+    """Return the entry that this key stops, or None if it is no stop."""
+    prefix, suffix = PREFIX.encode(), f"/{WISH}".encode()
+    if key.startswith(prefix) and key[len(prefix) :].endswith(suffix) and is_stop(value):
+        return key[len(prefix) : -len(suffix)].decode(errors="replace")
+    return None
+
+
 def stopped_names(keys: "Iterable[Entry]") -> list[str]:
     """Return the entries that the owner has stopped, given the keys below PREFIX."""
-    suffix = f"/{WISH}".encode()
-    names = []
-    for key in keys:
-        if key.key.endswith(suffix):
-            name = key.key[len(PREFIX) : -len(suffix)].decode(errors="replace")
-            if wishes_in([key], name).is_stopped:
-                names.append(name)
-    return names
+    names = (stopped_name(key.key, key.value) for key in keys)
+    return [name for name in names if name is not None]
 
 
 def _fields(text: bytes) -> dict[str, object]:

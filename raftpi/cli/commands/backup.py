@@ -23,6 +23,7 @@ from raftpi.errors import RaftpiError, UsageError
 from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
 from raftpi.kv.first_state import kept_item
+from raftpi.recovery.backup_age import made_text
 from raftpi.recovery.backup_file import (
     BackupHeader,
     KeyFile,
@@ -331,8 +332,7 @@ def _read_all(arguments: "Namespace", keys: KeySpool) -> BackupHeader:
         statuses += [one for one in client.status() if one.cluster_id == statuses[0].cluster_id]
     _note_left_out(len(keys.left_out))
     now = current_date()
-    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now.time_s))
-    header = header_of(statuses, revision, made=made)
+    header = header_of(statuses, revision, made=made_text(now.time_s))
     return replace(header, is_clock_synchronised=now.is_synchronised)
 
 
@@ -394,10 +394,12 @@ def _note_left_out(key_count: int) -> None:
 
 def _print_lines(keys: Iterable[Item], prefix: bytes, *, is_stale: bool) -> None:
     has_keys = False
+    now = current_date()  # after the keys were read, so that none expires early
+    date = {"made": made_text(now.time_s), "is_clock_synchronised": now.is_synchronised}
     lines = bytearray()  # with PYTHONUNBUFFERED, as in containers, each write is a system call
     for item in keys:
         has_keys = True
-        lines += entry_line(item, is_stale=is_stale)
+        lines += entry_line(item, is_stale=is_stale, date=date)
         if len(lines) >= CHUNK_BYTES:
             sys.stdout.buffer.write(lines)
             lines.clear()

@@ -33,6 +33,7 @@ from raftpi.cli.output import (
     repeatable,
     shown,
 )
+from raftpi.cli.shell_word import shell_word
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, UsageError
 from raftpi.formats.json_entries import json_text
 from raftpi.recovery.backup_file import KeyFile
@@ -93,6 +94,7 @@ def _import_directory(target: TargetCluster, directory: Path) -> int:
     files = files_in(directory)
     limit_bytes = target.value_limit_bytes()
     wanted = WantedKeys(target, file_items(directory, files, prefix, limit_bytes), (prefix,))
+    _note_left_alone(wanted)
     deletes_below = (prefix,) if arguments.delete else ()
     changes = find_changes(
         target, wanted, deletes_below=deletes_below, tells_lasting=True, keeps_old=True
@@ -212,7 +214,8 @@ def write_differences(
     for note in source.notes:
         print_note(note)
     unexpired.report()
-    _check_prefixes(prefixes, wanted.values, unexpired.expired)
+    _check_prefixes(prefixes, wanted.values, wanted.left_alone, unexpired.expired)
+    _note_left_alone(wanted)
     changes = find_changes(
         target,
         wanted,
@@ -258,6 +261,16 @@ def _write_in_batches(writer: KeyWriter, changes: Changes) -> None:
 
 
 # --- output ---------------------------------------------------------------------------------
+
+
+def _note_left_alone(wanted: WantedKeys) -> None:
+    if wanted.left_alone:
+        print_note(
+            "raftpi's own keys are left out, because an old value could repeat a job or start a "
+            f"stopped service: {named_keys(wanted.left_alone, 3)}"
+        )
+    for name in map(shell_word, wanted.stops):
+        print_note(f"the stop of {name} is left out. To stop it: `raftpi one-board stop {name}`")
 
 
 def _note_spared(changes: Changes) -> None:
@@ -310,6 +323,8 @@ def _summary(changes: Changes) -> dict[str, object]:
         "deleted": len(changes.deleted),
         "unchanged": len(changes.wanted.values) - changes.written_count,
     }
+    if changes.wanted.stops:
+        summary["left_out_stops"] = changes.wanted.stops
     if changes.spared:
         summary["spared"] = [json_text("key", key) for key in changes.spared]
     return summary

@@ -1,11 +1,11 @@
 """Makes all changes of `raftpi import DIR` in one transaction, and says how to undo it."""
 
 import os
-import shlex
 
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes
 from raftpi.cli.output import print_note, shown
+from raftpi.cli.shell_word import shell_word
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
     TRANSACTION_COUNT,
@@ -90,11 +90,4 @@ def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str |
             options += [name, value]
     name = os.fsdecode(prefix)
     words = [*options, "--", name] if name.startswith("-") else [name, *options]
-    return " ".join(["raftpi revert", *map(_quoted, words)])
-
-
-def _quoted(word: str) -> str:
-    """Return a word for the shell, without characters that a terminal would not show."""
-    if word.isprintable():
-        return shlex.quote(word)
-    return "$'" + "".join(f"\\x{byte:02x}" for byte in os.fsencode(word)) + "'"
+    return " ".join(["raftpi revert", *map(shell_word, words)])

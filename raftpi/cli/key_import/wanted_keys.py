@@ -11,10 +11,11 @@ from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.writer import ExpiringKeys
 from raftpi.cli.output import shown
 from raftpi.command import Item
-from raftpi.coordination import TRANSACTION_COUNT, KeyChange, LeasedKey
+from raftpi.coordination import RECORD_PREFIXES, TRANSACTION_COUNT, KeyChange, LeasedKey
 from raftpi.errors import Refused, UsageError
 from raftpi.kv.first_state import ExpiringItem
 from raftpi.kv.store import item_bytes
+from raftpi.one_board.wishes import stopped_name
 
 # From this size of the keys on, the cluster is asked whether they can fit at all.
 LARGE_BYTES = 32 * 1024 * 1024
@@ -25,6 +26,8 @@ class WantedKeys:
 
     `values` has all of them. `groups` has those with a TTL, by their lease in the file, or else
     their name, and the milliseconds that are left. `revisions` are those of these keys in the file.
+    `left_alone` has the keys of the file that are below RECORD_PREFIXES, and so not wanted.
+    `stops` has the services and jobs that those keys would stop.
     """
 
     def __init__(
@@ -41,11 +44,18 @@ class WantedKeys:
         self.values = SpooledValues(target)
         self.groups: dict[tuple[int | bytes, int], list[bytes]] = defaultdict(list)
         self.revisions: dict[bytes, int] = {}
+        self.left_alone: list[bytes] = []
+        self.stops: list[str] = []
         self.largest_key, self.largest_bytes = b"", -1
         size_bytes = 0
         for item in items:
             key, value = item.key, item.value
             if not key.startswith(prefixes):
+                continue
+            if key.startswith(RECORD_PREFIXES):
+                self.left_alone.append(key)
+                if name := stopped_name(key, value):
+                    self.stops.append(name)
                 continue
             if key in self.values:
                 raise mistake(f"the key {shown(key)} is there twice")
@@ -78,7 +88,7 @@ class FoundKeys:
     """Takes the keys of the cluster, and compares them with the wanted keys. It is a `KeySink`.
 
     - `same`: the wanted keys that the cluster has with the same value
-    - `others`: its keys that are not wanted
+    - `others`: its keys that are not wanted, except those below RECORD_PREFIXES
     - `leases`: of those of both kinds that have a TTL or a lease
     - `prefix`: what is being read
     """
@@ -106,7 +116,7 @@ class FoundKeys:
         """Compare a key of the cluster. See `Client.read_node`."""
         key, value = change.key, change.value
         is_wanted = key in self._wanted
-        if not is_wanted and not self._keeps_others:
+        if not is_wanted and (not self._keeps_others or key.startswith(RECORD_PREFIXES)):
             return
         self._forget(key)
         if value is None:

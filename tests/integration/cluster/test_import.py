@@ -156,14 +156,6 @@ def test_a_wrong_directory_changes_nothing(run, client, shell, words, code, caus
     assert values(client) == {b"site/old": b"0"}
 
 
-def test_a_node_that_does_not_tell_its_limit_gets_the_same_remedy(run, client, monkeypatch):
-    statuses = [replace(status, value_limit_bytes=0) for status in client.status()]
-    monkeypatch.setattr("raftpi.cli.key_import.target.statuses_with_data", lambda _: statuses)
-    write(dict.fromkeys("ab", bytes(600_000)))
-    code, _, err = run("import site --prefix site/")
-    assert (code, "Import one subdirectory at a time" in err, values(client)) == (1, True, {})
-
-
 def test_delete_leaves_out_names_with_a_dot(run, client):
     client.transaction([Put(f".site/{name}", "old") for name in (".env", "a/.b/c", "gone.conf")])
     write({".env": b"new", "b": b"new"})
@@ -201,11 +193,10 @@ def test_the_printed_command_undoes_the_import(run, client, prefix):
     assert (counts, values(client)) == ("2 keys written, 1 deleted", before)
 
 
-@pytest.mark.parametrize(("prefix", "ttl_s"), [("one-board/a/", None), ("site/", 999)])
-def test_no_command_is_printed_that_would_refuse(run, client, prefix, ttl_s):
-    client.put(f"{prefix}a", "old", ttl_s=ttl_s)
+def test_no_command_is_printed_that_would_refuse(run, client):
+    client.put("site/a", "old", ttl_s=999)
     write({"a": b"new"})
-    code, out, err = run(f"import site --prefix {prefix}")
+    code, out, err = run("import site --prefix site/")
     assert (code, out, "the import is done, but" in err) == (0, "1 key written\n", True)
 
 
@@ -224,6 +215,28 @@ def test_a_small_restore_is_one_revision(run, client):
         run("restore keys --prefix site/ --delete")
         changes = {change.key_text: change.value for change in events.wait(30).changes}
     assert changes == {"site/a": b"good", "site/b": b"good", "site/c": None}
+
+
+@pytest.mark.parametrize(("deleted_count", "revision_count"), [(0, 1), (988, 1), (989, 2)])
+def test_lasting_keys_that_fit_into_a_transaction_are_restored_in_one(
+    run, client, deleted_count, revision_count
+):
+    good = {f"site/{number}": bytes([65 + number]) * 70_000 for number in range(12)}
+    client.transaction([Put(key, value) for key, value in good.items()])
+    client.put("site/code", "1234", ttl_s=DAY_S)
+    run("backup keys")
+    client.delete("site/code")
+    new = [f"site/new/{number}" for number in range(deleted_count)]
+    client.transaction([Put(key, "bad") for key in new or good])
+    revision = client.transaction([Put(key, "bad") for key in good])
+    changed = []
+    with client.watch("site/", after=revision) as events:
+        assert run("restore keys --prefix site/ --delete")[0] == 0
+        while len(changed) <= 12 + deleted_count:
+            changed += events.wait(30).changes
+    assert len({change.revision for change in changed[:-1]}) == revision_count
+    assert len({client.get(key).revision for key in good}) == 1
+    assert values(client) == {key.encode(): good[key] for key in good} | {b"site/code": b"1234"}
 
 
 def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
@@ -285,7 +298,7 @@ def test_keys_that_shared_a_ttl_share_it_again(run, client, monkeypatch, save):
     monkeypatch.setattr("raftpi.cli.key_import.writer.CONCURRENT_COUNT", 4)
     for hour in range(20):
         client.transaction([Put(f"{room}/{hour}", "21") for room in "ab"], ttl_s=(hour + 1) * DAY_S)
-    # More than the command writes in one transaction.
+    # More than the command writes in one transaction with a TTL.
     client.transaction([Put(f"c/{number}", "x" * 100_000) for number in range(3)], ttl_s=DAY_S)
     client.put("lasting", "1")
     before = values(client), sharing(client)

@@ -106,9 +106,11 @@ def test_a_file_of_keys_has_no_size_limit(
 
 
 def test_the_limits_allow_the_longest_line_of_any_cluster() -> None:
+    date = {"made": "2026-12-22T03:59:32Z", "is_clock_synchronised": False}
+
     def line_bytes(data: bytes) -> int:
         item = ExpiringItem(key=data, value=data, revision=2**64, lease=2**64, left_ms=2**64)
-        return len(entry_line(item, is_stale=True))
+        return len(entry_line(item, is_stale=True, date=date))
 
     keys = keys_of("cluster")
     assert keys["value_bytes"].maximum == json_input.MAX_VALUE_BYTES
