@@ -59,6 +59,7 @@ def client(monkeypatch: pytest.MonkeyPatch, client: FakeClient) -> Iterator[Stor
     store = Store()
     monkeypatch.setattr("raftpi.cli.connection.open_client", store.open)
     leader = replace(status_of(1, "leader", 1), applied_index=57, cluster_id=5, term=3, level=2)
+    leader = replace(leader, value_limit_bytes=1 << 20)
     follower = replace(leader, id=2, name="pi2", role="follower", longest_ttl_ms=9_000)
     store.surveyed = [leader, follower]
     for number, key in enumerate((b"a", b"room/1", b"room/2", b"z"), start=5):
