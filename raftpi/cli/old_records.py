@@ -1,19 +1,23 @@
 """Collects the keys of services and jobs from the data that a restore replaces."""
 
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import SURVEY_TIMEOUT_S, TIMEOUT_S, ask_all, open_client
+from raftpi.cli.other_boards import probe_others
 from raftpi.cli.target import ConfiguredTarget
 from raftpi.command import Item
 from raftpi.coordination import RESERVED_PREFIX, KeyChange
 from raftpi.errors import DirectoryRefused, RaftpiError
 from raftpi.fsck.held_state import read_held_state
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.presence import Presence
+from raftpi.status import NodeStatus
 from raftpi.storage.real_disk import RealDisk
 
 if TYPE_CHECKING:
     from raftpi.client import Client
-    from raftpi.status import NodeStatus
 
 
 class OldRecords:
@@ -43,18 +47,22 @@ class OldRecords:
 
     def read_running_nodes(self, target: ConfiguredTarget, timeout_s: float | None) -> None:
         """Ask the other nodes that still run. They need no quorum."""
-        cluster = target.cluster
-        try:
-            statuses = ask_all(cluster, timeout_s or SURVEY_TIMEOUT_S)[0]
-        except RaftpiError:
-            self.incomplete.append("the other nodes")
+        probes = probe_others(target).items()
+        listening = [name for name, probe in probes if probe.presence is Presence.LISTENS]
+        if not listening:
             return
+        cluster = target.cluster
+        statuses: Sequence[NodeStatus] = ()
+        with suppress(RaftpiError):  # such as a missing key; the nodes are named below
+            statuses = ask_all(cluster, timeout_s or SURVEY_TIMEOUT_S)[0]
+        answered = {one.name for one in statuses}
+        self.incomplete += [name for name in listening if name not in answered]
         others = [one for one in statuses if one.id != target.node_id and one.cluster_id]
         if others:
             with open_client(cluster.endpoints, timeout_s or TIMEOUT_S, cluster.key) as client:
                 self.incomplete += [one.name for one in others if not self._read_node(client, one)]
 
-    def _read_node(self, client: "Client", node: "NodeStatus") -> bool:
+    def _read_node(self, client: "Client", node: NodeStatus) -> bool:
         """Return whether the node has told all that its log has."""
         try:
             revision = client.read_node(node.id, self._take, RESERVED_PREFIX, stale=True)

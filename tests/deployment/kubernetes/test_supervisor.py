@@ -201,6 +201,20 @@ def test_after_a_restore_the_others_join_with_old_data_or_without(pods):
 
 
 @pytest.mark.soak
+def test_a_restore_on_an_empty_volume_keeps_the_stop_that_another_pod_has(pods):
+    found(pods, 2)
+    saved = backup(pods)
+    put(pods, "one-board/pump/wish")
+    wait_until(lambda: len({s.applied_index for s in pods.statuses().values()}) == 1, "applied")
+    pods.lose_volumes(1)
+    wait_until(lambda: len(pods.statuses()) == 2, "the empty daemon runs")
+    code, output = pods.offline(1, "restore", "--force", "-", stdin=saved)
+    assert (code, "pump stays stopped" in output) == (0, True), output
+    pods.wait_until_whole()
+    assert keys(pods) == [b"a", b"one-board/pump/wish"]
+
+
+@pytest.mark.soak
 def test_old_volumes_of_a_restored_cluster_serve_nobody_and_join_the_recorded_one(pods):
     found(pods, 1)
     assert pods.offline(1, "restore", "--force", "-", stdin=backup(pods))[0] == 0
