@@ -111,6 +111,7 @@ def failover_ms(fault: signal.Signals, run: Run) -> float:
             os.kill(pids[cluster.leader], signal.SIGCONT)
         else:
             cluster.kill(cluster.leader)
+            cluster.start(cluster.leader)
 
 
 class Row(NamedTuple):
@@ -133,13 +134,14 @@ EQUAL = Settings(timing="wired")
 WIFI = Settings(timing="wifi")
 NETWORK = Settings(has_network=True)
 WIFI_NETWORK = Settings(timing="wifi", has_network=True)
-SILENT = Row("ms", partial(failover_ms, signal.SIGSTOP), is_fault=True)
-KILLED = Row("ms", partial(failover_ms, signal.SIGKILL), is_fault=True)
+# The timeouts are random, so the median of a few failovers says little.
+SILENT = Row("ms", partial(failover_ms, signal.SIGSTOP), is_fault=True, repeat_count=5)
+KILLED = Row("ms", partial(failover_ms, signal.SIGKILL), is_fault=True, repeat_count=5)
 SCANS = Row("ms", partial(weak_links.longest_pause_ms, weak_links.scans), 4, is_fault=True)
 LOSS = Row("ms", partial(weak_links.longest_pause_ms, weak_links.loss), 10, is_fault=True)
 HAND_OVER = Row("s", weak_links.hand_over_s, is_fault=True)
 
-# Neighbours with the same settings and disk share a cluster. A killed node does not come back.
+# Neighbours with the same settings and disk share a cluster.
 ROWS = {
     "idle": Row("%", idle_percent, 2),
     "memory": Row("MB", memory_mb),
@@ -160,7 +162,7 @@ ROWS = {
     "import": Row("ms", import_ms),
     "silent": SILENT,
     "killed": KILLED,
-    "silent-equal": SILENT._replace(settings=EQUAL, repeat_count=3),
+    "silent-equal": SILENT._replace(settings=EQUAL),
     "killed-equal": KILLED._replace(settings=EQUAL),
     "silent-wifi": SILENT._replace(settings=WIFI),
     "killed-wifi": KILLED._replace(settings=WIFI),
