@@ -42,29 +42,27 @@ def prove_absence(caller: Caller, plan: RevertPlan, until_us: int) -> Steps[None
     ]
     if not keys:
         return
-    begin = yield from _history_begin(caller, plan, until_us)
+    begin = yield from _history_begin(caller, until_us)
     if doubtful := (yield from _with_lost_changes(caller, keys, plan.to, begin, until_us)):
         raise Refused(
-            "nothing was changed, because the history has lost changes, and cannot tell whether "
-            f"these keys had a value with a TTL at revision {plan.to}: {named_keys(doubtful)}"
+            "nothing was changed, because the history may have lost changes, and cannot tell "
+            f"whether these keys had a value with a TTL at revision {plan.to}: "
+            f"{named_keys(doubtful)}"
             f"{' and perhaps more' if len(doubtful) == NAMED_COUNT else ''}. "
             "If you do not need them, delete them, and revert again"
         )
 
 
-def _history_begin(caller: Caller, plan: RevertPlan, until_us: int) -> Steps[int]:
+def _history_begin(caller: Caller, until_us: int) -> Steps[int]:
     """Return the revision after which the history of a key is complete if it has lost nothing.
 
     That is the answer for the empty key. A client key with limited rights may not ask for it. It
-    gets the answer for an unused key below the name, and so cannot tell the eviction of a prefix
-    of that name from the beginning of the history.
+    gets 0, so that only the watch buffer proves an absence.
     """
     try:
         page = yield from _page(caller, ReadHistory(prefix=b"", exact=True), until_us)
     except PermissionDenied:
-        page = yield from _page(caller, ReadHistory(prefix=plan.name + b"\0", exact=True), until_us)
-        if any(one.name == plan.name for one in plan.forgotten):
-            return 0
+        return 0
     return page.complete_after
 
 

@@ -163,8 +163,8 @@ def check_refusal(world, text, keys, to, history):
         assert not history.changes
         return "no history"
     assert named
-    if "has lost changes" in text:
-        assert all(map(world.has_lost, named))
+    if "may have lost changes" in text:
+        assert world.writable or all(map(world.has_lost, named))
         if world.has_buffer and not history.forgotten:
             assert all(had_ttl(key, to) for key in named)
         return "unproven"
@@ -199,9 +199,23 @@ def test_a_revert_is_exact_or_refused_for_a_reason(limits, forget_share, has_buf
     assert all(outcomes[word] for word in ("too old", "unproven", "TTL"))
 
 
-@pytest.mark.parametrize("writable", [b"", b"r/"])
-def test_a_history_that_has_lost_nothing_needs_no_watch_buffer(writable):
-    outcomes = outcomes_of(50, 10, 0, 0, writable=writable)
+def test_a_client_key_with_limited_rights_takes_no_gap_for_the_beginning_of_the_history():
+    world = World(writable=b"r/", has_buffer=True)
+    world.write(Put(b"r/a", b"1"))
+    lease = world.write(Put(b"r/a", b"2"), ttl_ms=9000)
+    world.forget(b"r/a")
+    for _ in range(64):  # until the history no longer names that call
+        world.forget(b"token")
+    to = len(world.entries)
+    world.expire(lease)
+    world.write(Put(b"r/a", b"3"))
+    with pytest.raises(Refused, match=f"a value with a TTL at revision {to}: 'r/a'"):
+        world.revert(b"r/a", to, False)
+
+
+@pytest.mark.parametrize("settings", [{}, {"writable": b"r/", "has_buffer": True}])
+def test_nothing_is_refused_while_the_history_or_the_buffer_has_lost_nothing(settings):
+    outcomes = outcomes_of(50, 10, 0, 0, **settings)
     assert outcomes["reverted"] > 100
     assert outcomes.keys() <= {"reverted", "unchanged", "no history"}
 
