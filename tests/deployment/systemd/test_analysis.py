@@ -31,7 +31,7 @@ pytestmark = pytest.mark.root
 
 EXPOSURE = 1.5
 # systemd counts the call that reads the state of the clock as if it could set the clock.
-DAEMON_EXPOSURE = 1.6
+CLOCK_READER_EXPOSURE = 1.6
 # systemd 252 of Debian bookworm does not know the settings for the back-off, which came with 254.
 NEWER_KEYS = ("RestartSteps", "RestartMaxDelaySec")
 
@@ -57,7 +57,9 @@ def test_the_exposure_level_is_within_its_limit(unit: Path) -> None:
     done = run("systemd-analyze", "security", "--offline=true", "--no-pager", str(unit))
     found = re.search(r"Overall exposure level for \S+: ([0-9.]+)", done.stdout)
     assert found is not None, done.stdout + done.stderr
-    assert float(found[1]) <= (DAEMON_EXPOSURE if unit == DAEMON else EXPOSURE), done.stdout
+    assert float(found[1]) <= (CLOCK_READER_EXPOSURE if unit in (DAEMON, GATEWAY) else EXPOSURE), (
+        done.stdout
+    )
 
 
 def test_systemd_understands_every_line(tmp_path: Path) -> None:

@@ -315,7 +315,7 @@ def test_the_strip_service_is_stopped_at_a_shutdown() -> None:
     assert read_unit(STRIP).all("DefaultDependencies", "Unit") == []
 
 
-@pytest.mark.parametrize("path", [DAEMON, BACKUP], ids=["daemon", "backup"])
+@pytest.mark.parametrize("path", [DAEMON, BACKUP, GATEWAY], ids=["daemon", "backup", "gateway"])
 def test_a_unit_that_dates_data_can_read_the_state_of_the_clock_but_not_set_it(path):
     unit = read_unit(path)
     assert unit.all("ProtectClock") == []
