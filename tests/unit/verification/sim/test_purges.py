@@ -8,11 +8,11 @@ from raftpi.command import Put, Stamp, pack_command
 from raftpi.coordination import FEATURE_LEVEL, Forget, pack_extended
 from raftpi.health.board_problems import board_problems
 from raftpi.node.status import status_of
-from raftpi.raft.configuration import Timing
+from raftpi.raft.configuration import PROFILES, Timing
 from raftpi.status import pack_status, unpack_status
 from raftpi.storage.store import SEGMENT_BYTES
 from raftpi.verification.sim.cluster import VirtualCluster
-from tests.unit.node.cluster import put
+from tests.unit.node.cluster import followers, put
 
 MINUTE_US = 60_000_000
 # Heartbeats write nothing, and would take most of the test's time.
@@ -112,3 +112,20 @@ def test_a_full_disk_stays_the_reason_of_an_overdue_purge():
     remedy = board.problems()["manual_action:pi1"]
     assert remedy.startswith("disk full: ")
     assert remedy.endswith("`raftpi forget` has deleted are still on this node's disk")
+
+
+def test_a_purge_that_waits_for_a_quorum_advises_no_restart():
+    cluster = VirtualCluster(3, seed=1, keep_sent=False, timing=PROFILES["slow"])
+    leader = cluster.elect()
+    cluster.run_for_us(500_000)
+    cluster.submit(leader, put(1, session_id=6, value=b"hunter2"), None)
+    stamp = Stamp(session_id=5, sequence=1, first_pending=1, began_index=0)
+    cluster.submit(leader, pack_extended(stamp, Forget(name=b"k1")), None)
+    cluster.run_for_us(500_000)
+    for node_id in followers(cluster, leader):
+        cluster.crash(node_id)
+    cluster.submit(leader, put(2, session_id=6), None)
+    cluster.run_for_us(11 * MINUTE_US)
+    board = cluster.boards[leader]
+    advice = status_of(board.node, name="", now_us=board.local_us()).needs_person
+    assert advice.endswith("because their removal needs a quorum: start the other nodes")
