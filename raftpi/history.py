@@ -38,8 +38,8 @@ class HistoryChange(WithKey[str | None]):
     A value is None if the key did not exist or had a TTL; `kind` tells which.
 
     `time_s`: seconds since 1970 by the clock of the leader, or None if that is unknown.
-    `time_is_synchronised`: whether a time server had set that clock. Otherwise the time may be
-    wrong by years. Only revisions tell the order of changes.
+    `time_is_synchronised`: whether a time server had corrected that clock in the last nine hours.
+    Otherwise the time may be wrong by years. Only revisions tell the order of changes.
     """
 
     key: bytes

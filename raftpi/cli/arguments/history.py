@@ -7,7 +7,8 @@ Print the last changes of a key, the oldest first: when, by whom, and from
 which value to which. The cluster keeps up to 10 changes of each key that has
 no TTL. Of a long value, the changed lines are shown; --json has it whole.
 
-Times are local. A ? marks a time from a clock that no time server had set.
+Times are local. A ? marks a time from a clock that no time server had corrected
+for nine hours.
 The command needs the right to write the key."""
 REVERT = """\
 Undo the last change of a key, or put a key or a prefix back to a revision.
@@ -23,8 +24,9 @@ FORGET = """\
 Delete the history of a key, with its old values. The present value stays, and
 the history says who has run this command. It needs an admin key.
 
-Some seconds later, the log and the snapshots of each running node no longer
-have the old values. Backups and data that was set aside are not changed."""
+Each running node removes the old values from its disk some seconds later, or
+up to an hour later if calls follow each other. Backups and data that was set
+aside are not changed."""
 
 
 def _history_command(commands: Commands, name: str, text: str, example: str, what: str) -> Parser:

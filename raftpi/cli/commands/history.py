@@ -45,7 +45,7 @@ def history(arguments: "Namespace") -> int:
         if name.endswith(b"/") and not arguments.prefix:
             print_note(f"for all keys that start with {shown(name)}, add --prefix")
     if has_doubtful_times(found):
-        print_line(f"{DOUBTFUL}: no time server had set the leader's clock.")
+        print_line(f"{DOUBTFUL}: no time server had recently corrected the leader's clock.")
     return 0
 
 
