@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from raftpi.command import Delete, Put
-from raftpi.coordination import RESERVED_PREFIX, TRANSACTION_COUNT, RevisionIs, Transaction
+from raftpi.coordination import RECORD_PREFIXES, TRANSACTION_COUNT, RevisionIs, Transaction
 from raftpi.errors import Refused
 from raftpi.history import ChangeKind, Forgotten, HistoryPage, KeyHistory, RevertedKey
 from raftpi.text import named_keys
@@ -16,7 +16,7 @@ _USE_BACKUP = "To take the values from a backup, use `raftpi restore --prefix`"
 
 def refuse_reserved(keys: Sequence[bytes]) -> None:
     """Raise Refused for keys of services and jobs: an old value would end a stop, or run a job."""
-    if reserved := [key for key in keys if key.startswith(RESERVED_PREFIX)]:
+    if reserved := [key for key in keys if key.startswith(RECORD_PREFIXES)]:
         raise Refused(
             f"the keys of services and jobs are never reverted: {named_keys(reserved)}. "
             "Use `raftpi one-board` for them"
