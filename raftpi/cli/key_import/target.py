@@ -6,12 +6,17 @@ from typing import TYPE_CHECKING
 
 from raftpi.cli.connection import TIMEOUT_S, connect, find
 from raftpi.cli.node_read import statuses_with_data
+from raftpi.command import Put
+from raftpi.coordination import ExtendedResult, Transaction
 from raftpi.status import NodeStatus
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
     from raftpi.client import AsyncClient, Client
+
+# So much arrives within one timeout, also over a weak link.
+BYTES_PER_TIMEOUT = 128 * 1024
 
 
 class TargetCluster(ExitStack):
@@ -35,6 +40,13 @@ class TargetCluster(ExitStack):
 
         cluster, timeout_s = find(self.arguments), self.arguments.timeout or TIMEOUT_S
         return AsyncClient(cluster.endpoints, timeout_s, key=cluster.key or None)
+
+    def submit(self, transaction: Transaction) -> ExtendedResult | None:
+        """Run a transaction, with more time for a large one. Raises what the client does."""
+        puts = [one for one in transaction.operations if isinstance(one, Put)]
+        size_bytes = sum(len(one.key) + len(one.value) for one in puts)
+        timeout_s = (self.arguments.timeout or TIMEOUT_S) * max(1, size_bytes / BYTES_PER_TIMEOUT)
+        return self.client.submit_command(transaction, timeout_s=timeout_s)
 
     @cached_property
     def statuses(self) -> list[NodeStatus]:

@@ -54,7 +54,7 @@ def _too_large(size: str, limit: str) -> Refused:
 def commit(target: TargetCluster, transaction: Transaction) -> int:
     """Run the transaction, and return its revision. Raises Refused, Timeout and Unavailable."""
     try:
-        result = target.client.submit_command(transaction)
+        result = target.submit(transaction)
     except Refused as error:
         raise type(error)(f"{error}. Nothing was changed") from error
     except Timeout as error:

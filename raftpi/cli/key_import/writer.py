@@ -119,16 +119,15 @@ class KeyWriter:
 
         Return the lease that they have got, or 0.
         """
-        client = self._target.client
         if len(batch) == 1 and not ttl_ms:
-            client.submit(batch[0])
+            self._target.client.submit(batch[0])
             self.done_count += 1
             return 0
         transaction = Transaction(
             operations=tuple(batch), lease=lease, ttl_ms=0 if lease else ttl_ms
         )
         try:
-            result = client.submit_command(transaction)
+            result = self._target.submit(transaction)
         except Refused:
             if len(batch) == 1:
                 raise

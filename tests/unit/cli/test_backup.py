@@ -32,7 +32,8 @@ class Store(FakeClient):
     limit_count = 1000
     value_bytes = 100
 
-    def submit_command(self, command: Transaction) -> ExtendedResult:
+    def submit_command(self, command: Transaction, timeout_s=None) -> ExtendedResult:
+        self.transaction_timeout_s = timeout_s
         self._fail()
         if len(command.operations) > self.limit_count:
             raise Refused("the transaction is too large")
@@ -352,6 +353,17 @@ def test_transactions_become_smaller_until_the_cluster_allows_them(
         client.items.clear()
         assert run("import", str(tmp_path / "keys.jsonl"))[0] == 0
         assert len(client.items) == 200
+
+
+@pytest.mark.parametrize(("size_bytes", "timeout_s"), [(10, 5), (64 * 1024 - 2, 25)])
+def test_a_large_transaction_gets_the_time_for_a_weak_link(
+    client, run, tmp_path, size_bytes, timeout_s
+):
+    client.value_bytes = size_bytes
+    keys = {f"k{number}": "v" * size_bytes for number in range(10)}
+    (tmp_path / "keys.jsonl").write_text(lines_of(keys))
+    assert run("import", str(tmp_path / "keys.jsonl"))[0] == 0
+    assert client.transaction_timeout_s == timeout_s
 
 
 def test_restore_writes_the_keys_below_prefixes(client: Store, run: Run, tmp_path: Path) -> None:
