@@ -43,3 +43,9 @@ def test_a_stop_and_the_latest_run_stay(part, saved, old, kept, others):
         found = [(item.key, item.value) for item in keys]
         assert found == [one for one in sorted((values | {key: kept}).items()) if one[1]]
         assert keys.stopped == (["pump"] if part == b"/wish" and kept else [])
+
+
+@pytest.mark.parametrize(("saved", "old"), [(run(5), run(900)), (run(900), run(5))])
+def test_a_run_with_a_date_in_the_future_gives_way(saved, old):
+    backup, later = ([Item(key=b"one-board/pump", value=one, revision=5)] for one in (saved, old))
+    assert [one.value for one in RestoredKeys(backup, later, latest_s=100)] == [run(5)]
