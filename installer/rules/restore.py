@@ -79,6 +79,24 @@ def unread_stops_error(boards: Collection[Table], hostvars: Table, lost: Collect
     )
 
 
+def damaged_stops_lines(boards: Collection[Table], hostvars: Table) -> list[str]:
+    """Return a warning for each board whose data may have further stops that could not be read."""
+    lines = []
+    for one in boards:
+        facts = hostvars[one["host"]]
+        try:
+            survey = json.loads(facts.get("_raftpi_stored_data", {}).get("stdout", ""))
+        except ValueError:  # it has no raftpi, or was given up
+            continue
+        is_damaged = any(held["damage"] or held["failed_entry"] for held in survey["directories"])
+        if is_damaged or (survey["unreadable"] and not facts.get("raftpi_is_new")):
+            lines.append(
+                f"WARNING: not all data of {one['name']} could be read. A stop or the run of a job "
+                "that only this data had is forgotten"
+            )
+    return lines
+
+
 def ended_stops_lines(exported: str) -> list[str]:
     """Return the warning for a restore that could not use the result of `exported_stops`."""
     names = set()

@@ -93,3 +93,25 @@ def test_a_board_with_data_that_does_not_tell_its_stops_ends_the_restore():
     assert "on pi2 (no memory)" in error
     assert error.endswith("raftpi_lost=pi3,pi2")
     assert restore.unread_stops_error(BOARDS, hostvars, ["pi2"]) == ""
+
+
+@pytest.mark.parametrize(
+    ("damage", "unreadable", "is_new", "warning_count"),
+    [
+        (None, {}, False, 0),
+        ("a wrong checksum", {}, False, 1),
+        (None, {"/var/lib/raftpi": "no identity"}, False, 1),
+        (None, {"/var/lib/raftpi": "no identity"}, True, 0),
+    ],
+)
+def test_the_owner_learns_of_a_damaged_card_that_may_have_had_a_stop(
+    damage, unreadable, is_new, warning_count
+):
+    survey = {"directories": [{"damage": damage, "failed_entry": None}], "unreadable": unreadable}
+    hostvars = stored((2, {}))
+    hostvars["h2"] = {
+        "_raftpi_stored_data": {"stdout": json.dumps(survey)},
+        "raftpi_is_new": is_new,
+    }
+    lines = restore.damaged_stops_lines(BOARDS, hostvars)
+    assert ["not all data of pi2 could be read" in line for line in lines] == [True] * warning_count

@@ -148,5 +148,6 @@
       ansible.builtin.debug:
         msg: >-
           {{ raftpi_restore_result.stderr_lines + raftpi_restore_result.stdout | from_json | raftpi_restored_lines
+          + raftpi_members | rejectattr('host', '==', raftpi_restore_host) | list | raftpi_damaged_stops_lines(hostvars)
           + ([] if raftpi_keeps_stops else raftpi_old_stops | raftpi_ended_stops_lines) }}
       when: inventory_hostname == raftpi_restore_host
