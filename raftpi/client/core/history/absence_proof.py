@@ -50,6 +50,7 @@ def prove_absence(caller: Caller, plan: RevertPlan, until_us: int) -> Steps[None
             f"{named_keys(doubtful)}"
             f"{' and perhaps more' if len(doubtful) == NAMED_COUNT else ''}. "
             "If you do not need them, delete them, and revert again"
+            f"{'' if begin else '. A client key with full rights may get further'}"
         )
 
 
