@@ -7,7 +7,7 @@ from io import BytesIO
 from itertools import islice
 
 from raftpi.cli.output import print_line, shown
-from raftpi.cli.value_changes import change_lines, is_text
+from raftpi.cli.value_changes import WIDTH_COUNT, change_lines, is_text
 from raftpi.formats.json_entries import json_text
 from raftpi.formats.units import shown_duration
 
@@ -74,7 +74,7 @@ def _diff_lines(old: bytes, new: bytes) -> Iterator[str]:
     is_binary = not (is_text(old) and is_text(new))
     if is_binary or max(old.count(b"\n"), new.count(b"\n")) > MAX_LINE_COUNT:
         yield f"binary: {sizes}" if is_binary else f"more than {MAX_LINE_COUNT} lines: {sizes}"
-        if old and new and b"\0" not in old + new:
+        if old and new:
             yield from change_lines(old, new)
         return
     # Most values have no newline at their end, so that is only shown if it changes.
@@ -84,6 +84,9 @@ def _diff_lines(old: bytes, new: bytes) -> Iterator[str]:
         yield shown(line.removesuffix("\n").encode())
         if not line.endswith("\n"):
             yield "\\ No newline at the end"
+    # Nobody finds a changed number in two long lines.
+    if old and new and any(len(line) > WIDTH_COUNT for line in set(before) ^ set(after)):
+        yield from change_lines(old, new)
 
 
 def _lines(text: bytes, *, marks_end: bool) -> list[str]:

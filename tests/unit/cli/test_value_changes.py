@@ -76,3 +76,17 @@ def test_the_ranges_turn_the_old_lines_into_the_new_lines():
 def test_a_dry_run_shows_the_change_in_a_value_of_many_lines(capsys):
     print_difference(KeyDifference(key=b"k", old=FILLER + b"1400", new=FILLER + b"14000"))
     assert capsys.readouterr().out.splitlines()[2:] == ["  line 6001:", "  - 1400", "  + 14000"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "last_line"),
+    [
+        (b"a " * 90 + b"1400", b"a " * 90 + b"14000", "  + …" + "a " * 10 + "14000"),
+        (b"\0\1", b"\0\2", "  + 02"),
+        (b"a = 1", b"a = 2", "  +a = 2"),
+    ],
+    ids=["long line", "binary", "short line"],
+)
+def test_a_dry_run_shows_the_changed_place(old, new, last_line, capsys):
+    print_difference(KeyDifference(key=b"k", old=old, new=new))
+    assert capsys.readouterr().out.splitlines()[-1] == last_line
