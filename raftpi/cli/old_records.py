@@ -9,7 +9,7 @@ from raftpi.cli.other_boards import probe_others
 from raftpi.cli.target import ConfiguredTarget
 from raftpi.command import Item
 from raftpi.coordination import RESERVED_PREFIX, KeyChange
-from raftpi.errors import DirectoryRefused, RaftpiError
+from raftpi.errors import DirectoryRefused, RaftpiError, UsageError
 from raftpi.fsck.held_state import read_held_state
 from raftpi.recovery.backup_file import KeyFile
 from raftpi.recovery.presence import Presence
@@ -27,9 +27,15 @@ class OldRecords:
         self.items: list[Item] = []
         self.incomplete: list[str] = []
 
-    def read_export(self, source: KeyFile) -> None:
-        """Read a file with keys. Raises what `KeyFile.items` does."""
-        self.items += (one for one in source.items() if one.key.startswith(RESERVED_PREFIX))
+    def read_export(self, source: KeyFile, name: str) -> None:
+        """Read a file with such keys. Raises UsageError, and what `KeyFile.items` does."""
+        items = [one for one in source.items() if one.key.startswith(RESERVED_PREFIX)]
+        if not items:  # a failed export leaves an empty file
+            raise UsageError(
+                f"{name} has no key below one-board/. Export them again, or leave this file out if "
+                "its board has no stops and no jobs. Nothing was changed"
+            )
+        self.items += items
 
     def read_directory(self, path: str) -> None:
         """Read a data directory, which may be missing, empty or damaged."""

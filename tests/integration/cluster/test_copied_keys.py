@@ -227,8 +227,12 @@ def test_a_restore_on_a_new_card_keeps_the_stops_of_another_board(two, monkeypat
         two.cluster.kill(2)
     if source == "export":
         assert main(["export", "one-board/", "--directory", second.data]) == 0
-        Path("stops").write_text(capsys.readouterr().out)
+        exported = capsys.readouterr().out
         words += ["--stops-from", "stops"]
+        Path("stops").touch()  # as after an export that has failed
+        assert main(words) == 2
+        assert "stops has no key below one-board/" in "".join(capsys.readouterr())
+        Path("stops").write_text(exported)
     if source == "directory":
         words[-2:] = ["--dir", str(two.cluster.directory)]
         words.insert(2, "1")
