@@ -30,7 +30,7 @@ class UnexpiredKeys:
         self._source, self._prefixes = source, prefixes
         self.has_age = True
         self._now, self._now_us = now, clock.now_us()
-        self._has_doubtful_date = False
+        self._is_undated = False
 
     def __iter__(self) -> Iterator[Item]:
         """Read the file from its beginning. Raises what `KeyFile.items` does."""
@@ -47,7 +47,7 @@ class UnexpiredKeys:
             age_ms = least_age_ms(dated, self._now)
             if age_ms is None:
                 self.has_age = False
-                self._has_doubtful_date |= dated is not None
+                self._is_undated |= dated is None
             if left := list(after([item], age_ms or 0)):
                 yield from left
             else:
@@ -69,7 +69,9 @@ class UnexpiredKeys:
         if self.expired:
             count = len(self.expired)
             print_note(f"keys that have expired since the {kind} are left out: {count}")
-        if self._has_doubtful_date:
+        if self._is_undated:
+            print_note("the file has no date, so a key with a TTL gets all the time that was left")
+        elif not self.has_age:
             print_note(
                 f"the age of the {kind} is unknown, because a clock was not synchronised then or "
                 "is not now. So any key that is written gets the whole time that was left then"

@@ -270,7 +270,10 @@ def _note_left_alone(wanted: WantedKeys) -> None:
             f"stopped service: {named_keys(wanted.left_alone, 3)}"
         )
     for name in map(shell_word, wanted.stops):
-        print_note(f"the stop of {name} is left out. To stop it: `raftpi one-board stop {name}`")
+        print_note(
+            f"the stop of {name} is left out. If it runs and should not: "
+            f"`raftpi one-board stop {name}`"
+        )
 
 
 def _note_spared(changes: Changes) -> None:

@@ -254,6 +254,7 @@ def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
         *("delete site/gone", "  @@ -1 +0,0 @@", r"  -\x1b[2J"),
         r"add site/new\n",
         *("change site/photo", "  binary: 1 -> 2 bytes"),
+        *("  first difference, at offset 0:", "  - 00", "  + ff d8"),
         "would write 6 keys, and delete 1",
     ]
     document = json.loads(run("import site --prefix site/ --delete --dry-run --json")[1])
@@ -354,7 +355,8 @@ def test_a_ttl_that_was_made_much_longer_is_shown_and_put_back(run, client, save
 def test_a_key_with_left_ms_but_no_lease_gets_its_own_ttl(run, client):
     lines = ({"key": key, "value": "1", "left_ms": 1000 * DAY_S} for key in "ab")
     Path("keys").write_text("\n".join(map(json.dumps, lines)))
-    assert run("import keys")[:2] == (0, "2 keys written\n")
+    code, out, err = run("import keys")
+    assert (code, out, "the file has no date" in err) == (0, "2 keys written\n", True)
     assert (sharing(client), round(client.ttl("b").left_s / DAY_S)) == ([["a"], ["b"]], 1)
     Path("keys").write_text('{"key": "a", "value": "1", "ttl": 60}')
     assert "left_ms" in run("import keys")[2]
