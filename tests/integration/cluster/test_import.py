@@ -245,7 +245,7 @@ def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
     client.put("site/code", "1", ttl_s=DAY_S)
     write({"conf": b"a = 1\nb = 3\n", "crlf": b"x\r\n", "end": b"x\n", "photo": b"\xff\xd8"})
     write({"code": b"1", "new\n": b""})
-    last_index = client.status()[0].last_index
+    before = client.list()
     assert run("import site --prefix site/ --delete --dry-run")[1].splitlines() == [
         "change site/code (no longer expires)",
         *("change site/conf", "  @@ -1,2 +1,2 @@", "   a = 1", "  -b = 2", "  +b = 3"),
@@ -265,7 +265,7 @@ def test_a_dry_run_shows_a_diff_and_writes_nothing(run, client):
         | {"value": None, "value_base64": "/9g="},
     ]
     assert document == {"written": 6, "deleted": 1, "unchanged": 0, "dry_run": True}
-    assert client.status()[0].last_index == last_index
+    assert client.list() == before
 
 
 def test_a_dry_run_of_a_backup_says_what_has_changed_since(run, client):
@@ -277,7 +277,7 @@ def test_a_dry_run_of_a_backup_says_what_has_changed_since(run, client):
     client.put("room/hall", "30")
     client.delete("room/code")
     client.put("room/wrong", "", ttl_s=DAY_S)
-    last_index = client.status()[0].last_index
+    before = client.list()
     lines = [
         *("add room/code (gets a TTL of 30 days)", "  @@ -0,0 +1 @@", "  +1234"),
         *("change room/hall", "  @@ -1 +1 @@", "  -30", "  +20"),
@@ -289,7 +289,7 @@ def test_a_dry_run_of_a_backup_says_what_has_changed_since(run, client):
         "would write 2 keys, and delete 1",
     ]
     assert run("restore keys.gz 1 --dry-run")[::2] == (2, "raftpi: --dry-run needs --prefix\n")
-    assert client.status()[0].last_index == last_index
+    assert client.list() == before
     run("restore keys.gz --prefix room/ --delete")
     assert values(client, b"room/") == {b"hall": b"20", b"same": b"1", b"code": b"1234"}
 
