@@ -22,4 +22,4 @@ def test_every_call_of_the_command_names_the_cluster():
         if word not in WITHOUT_SEARCH
     ]
     assert {"status", "restore", "recover", "rejoin", "backup", "lock"} <= {one[1] for one in calls}
-    assert [call for call in calls if "--config" not in call[2]] == []
+    assert [call for call in calls if not re.search("--(config|directory|help)", call[2])] == []

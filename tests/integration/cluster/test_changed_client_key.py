@@ -66,7 +66,9 @@ def rotate(cluster: GuardedCluster) -> None:
 
 
 def test_session_watch_and_lock_outlast_new_keys(cluster: GuardedCluster) -> None:
-    with Client(key=cluster.key_file("anna")) as client, client.lock("lock", ttl_s=3) as lock:
+    # One write also waits for the start of a daemon.
+    client = Client(key=cluster.key_file("anna"), timeout_s=30)
+    with client, client.lock("lock", ttl_s=3) as lock:
         watch = client.watch("a", after=client.put("a", "0"))
         [connection] = client._pool._idle
         session = connection.session

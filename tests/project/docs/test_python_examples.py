@@ -120,6 +120,8 @@ def test_the_block_runs(name, nodes, capsys) -> None:
     code = BLOCKS[name]
     nodes.reset()
     with Client(timeout_s=30) as client:
+        if name.startswith("docs/HISTORY.md"):  # as the commands before it on that page do
+            client.put("heating", "21")
         if NEEDS_ASYNC_CLIENT.search(code):
             asyncio.run(run_with_async_client(code))
         elif ENDLESS.search(code):

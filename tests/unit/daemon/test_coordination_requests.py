@@ -142,9 +142,10 @@ def test_the_status_counts_leases_locks_and_watches() -> None:
 
 
 def test_a_cluster_of_the_first_level_rejects_the_new_commands() -> None:
-    cluster = VirtualCluster(3, seed=10)
+    cluster = VirtualCluster(3, seed=10, feature_level=1)
     front = Front(cluster, cluster.elect())
+    cluster.run_for_us(2_000_000)  # a new leader first waits for the reports of the members
     packed = pack_extended(Stamp(1, 1, 1, 0), Transaction())
     reply = front.call(CommandRequest(request_id=1, command=packed))
     assert isinstance(reply, RejectedReply)
-    assert "need feature level 2" in reply.reason
+    assert "needs feature level 3" in reply.reason

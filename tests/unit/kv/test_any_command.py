@@ -194,7 +194,7 @@ def first_machine(commands):
         commands.index = 1 << 40
         commands.leases.append(commands.index)
         items = [Item(key=b"a", value=b"v", revision=3)]
-        state = LastingState(items=items, revision=3, level=level)
+        state = LastingState(items=items, revision=3)
         machine = restored_from(list(first_blocks(state, commands.index, packed, 0)))
     machine.configure(packed)
     return machine

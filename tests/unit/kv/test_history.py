@@ -182,7 +182,7 @@ def test_the_history_begins_with_its_level_and_is_no_data():
 
 def test_after_a_restore_no_answer_is_complete_for_the_earlier_cluster():
     begin = 3 * RECOVERED_INDEX_STEP // 2
-    state = LastingState(items=[Item(key=b"k", value=b"21", revision=10)], revision=15, level=3)
+    state = LastingState(items=[Item(key=b"k", value=b"21", revision=10)], revision=15)
     restorer = KeyValueMachine().restorer()
     for block in first_blocks(state, begin, b"", 300_000):
         restorer.take(block)
