@@ -259,7 +259,8 @@ class ForgottenValues:
         self, forgotten: set[bytes], revision: int, excused: SimulatedNode | None
     ) -> list[str]:
         """Return the places with a password that was forgotten at this revision."""
-        wanted = {one for one in forgotten if self._logged_indexes[one] < revision}
+        # A recovery can keep a password whose entry was never committed.
+        wanted = {one for one in forgotten if self._logged_indexes.get(one, 0) < revision}
         configuration = self._cluster.context.commit_history.configuration
         assert configuration is not None
         places = []
