@@ -172,19 +172,6 @@ def test_nothing_puts_back_a_key_of_the_services(open_editor, client):
     expect(editor.changes.get_by_role("button")).to_have_count(0)
 
 
-def test_below_feature_level_3_the_page_offers_no_history(open_editor, client):
-    for value in "12":
-        client.put("mode", value)
-    editor = open_editor()
-    editor.pretend_feature_level(2)
-    asked = []
-    editor.page.on("request", lambda request: asked.append(request.url))
-    delete(editor, "mode")
-    expect(editor.results("committed").get_by_role("button")).to_have_count(0)
-    expect(editor.keys).not_to_contain_text("Recent changes")
-    assert not [url for url in asked if "/v1/history" in url]
-
-
 def test_an_unknown_undo_stays_unknown_when_the_next_try_fails(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()

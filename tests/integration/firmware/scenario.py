@@ -145,6 +145,11 @@ class Replica:
         self.step(events.Persisted(batch.number))
 
 
+def timing_of(seed):
+    """Return `wired`, or its timeouts with so many heartbeats that other rules apply."""
+    return replace(PROFILES["wired"], heartbeat_us=25_000) if seed % 4 == 0 else PROFILES["wired"]
+
+
 def sorted_by_receiver(messages):
     """MicroPython's sort is not stable, so the position is part of the key."""
     keyed = [(message.receiver, position, message) for position, message in enumerate(messages)]
@@ -164,7 +169,7 @@ class World:
 
         members = tuple([member_with(one) for one in self.ids[:-1]])
         configuration = Configuration(
-            cluster_id=7, members=members, timing=PROFILES["wired"], lease_reads=seed % 5 == 0
+            cluster_id=7, members=members, timing=timing_of(seed), lease_reads=seed % 5 == 0
         )
         first = LogEntry(index=1, term=1, kind=EntryKind.CONFIGURATION, configuration=configuration)
         self.replicas = {one: Replica(self, one, []) for one in self.ids}

@@ -128,8 +128,8 @@ def test_the_algorithm_has_no_floats_but_the_random_number(modules):
         # A dict has no order in MicroPython.
         (
             "election.py",
-            "for peer in _other_voters(state):\n        state.send(",
-            "for peer in list(dict.fromkeys(_other_voters(state)[::-1]))[:2]:\n        state.send(",
+            "for peer in state.cluster.voters():",
+            "for peer in dict.fromkeys(reversed(state.cluster.voters())):",
             "RequestPreVote",
         ),
         ("log.py", "tuple(taken)", "(*taken,)", "raftpi/raft/log.py:"),
