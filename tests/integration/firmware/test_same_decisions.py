@@ -125,13 +125,8 @@ def test_the_algorithm_has_no_floats_but_the_random_number(modules):
     [
         ("log.py", "sum(map(len, commands))", "sum(map(len, commands), start=0)", "TypeError"),
         ("configuration.py", "count // 2 + 1", "count // 2 + (1).bit_count()", "AttributeError"),
-        # A dict has no order in MicroPython.
-        (
-            "election.py",
-            "for peer in state.cluster.voters():",
-            "for peer in dict.fromkeys(reversed(state.cluster.voters())):",
-            "RequestPreVote",
-        ),
+        # MicroPython has no step in the slice of a tuple.
+        ("election.py", "in state.cluster.voters():", "in state.cluster.voters()[::-1]:", "step=1"),
         ("log.py", "tuple(taken)", "(*taken,)", "raftpi/raft/log.py:"),
     ],
 )
