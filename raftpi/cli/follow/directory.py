@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.follow.directory_record import DirectoryRecord, Source
-from raftpi.cli.follow.loop import COMMAND_LIMIT_S, CheckFailed, Follower, Options
+from raftpi.cli.follow.loop import COMMAND_LIMIT_S, CheckFailed, Follower, Options, cause_of
 from raftpi.cli.follow.plan import Keys, Plan, Write, shown_path
+from raftpi.cli.follow.reporter import Reading
 from raftpi.cli.follow.store import DirectoryStore, about
 from raftpi.cli.follow.tree import DIRECTORY_FLAGS, NAME_ERRORS, Tree, Version, pieces_of
 from raftpi.cli.listed_keys import KeysInMemoryOrFile
@@ -63,14 +64,13 @@ def _open_store(path: Path, permissions: Permissions | None = None) -> Directory
 class FollowedDirectory(Follower):
     """A directory that follows a prefix. It is locked until `close`."""
 
-    def __init__(self, name: str, prefix: bytes, options: Options, timeout_us: int) -> None:
+    def __init__(self, name: str, prefix: bytes, options: Options) -> None:
         """Open or create the directory, and finish the revision that was interrupted, if any.
 
-        `timeout_us` is the time for each request. Raises NewerVersion, OSError, Refused and
-        UsageError.
+        Raises NewerVersion, OSError, Refused and UsageError.
         """
         path = Path(os.path.realpath(name))
-        self._prefix, self._timeout_us = prefix, timeout_us
+        self._prefix = prefix
         # The write of each key whose value its file has had since the start of this command.
         self._applied: dict[bytes, Write] = {}
         self._versions: dict[bytes, Version | None] = {}
@@ -93,7 +93,7 @@ class FollowedDirectory(Follower):
     def follow(self, client: "Client") -> None:
         """Follow the prefix for ever. Raises Refused."""
         with client.watch(self._prefix, after=0) as events:
-            self._follow(client, events)
+            self._follow(client, events, self._prefix, is_prefix=True)
 
     def _examine(self) -> bool:
         return not self._is_as_known()
@@ -110,6 +110,28 @@ class FollowedDirectory(Follower):
 
     def _update(self, client: "Client") -> str:
         self._versions = self._present_versions()
+        with ExitStack() as spools:
+            try:
+                keys = make_call(client, lambda caller: self._read(caller, spools))
+            except PermissionDenied:
+                raise
+            except (OSError, RaftpiError) as error:
+                return self._write(None) or f"{self._path} stays as it is: {error}"
+            return self._write(keys)
+
+    def _read(self, caller: Caller, spools: ExitStack) -> Steps[Keys]:
+        """Read the present keys. An event may come from a board that lags."""
+        timeout_us = self._options.timeout_us
+        revision = yield from current_revision(caller, timeout_us)
+        epoch, listed = caller.epoch, KeysInMemoryOrFile(spools)
+        yield from list_into(caller, self._prefix, listed, lambda: timeout_us)
+        if epoch.is_over:
+            raise Unavailable("the cluster was replaced while its keys were read")
+        self._reading = Reading(epoch, revision)
+        return Keys(Source(epoch.cluster_id, self._prefix), revision, listed.entries)
+
+    def _write(self, keys: Keys | None) -> str:
+        """Finish an interrupted revision, and install these keys. Return the failure, or ""."""
         try:
             if not self._store.is_in_place():
                 permissions = read_permissions(self._store.files.descriptor)
@@ -117,35 +139,24 @@ class FollowedDirectory(Follower):
                 before.close()
             self._store.check_no_reload()
             self._finish()
-            with ExitStack() as spools:
-                keys = make_call(client, lambda caller: self._read(caller, spools))
+            if keys is not None:
                 self._apply(keys)
-            self._read_revision = keys.revision
-        except PermissionDenied:
-            raise
-        except OSError as error:
+        except (CheckFailed, OSError, RaftpiError) as error:
+            self._lack = cause_of(error)
+            if not isinstance(error, OSError):
+                return f"{self._path} stays as it is: {error}"
             self._tries.clear()  # a full disk says nothing about the values
             if self._store.is_unfinished():
                 return f"{self._path} does not have all new files yet: {error}"
             return f"the update of {self._path} has failed: {error}"
-        except (CheckFailed, RaftpiError) as error:
-            return f"{self._path} stays as it is: {error}"
         return ""
-
-    def _read(self, caller: Caller, spools: ExitStack) -> Steps[Keys]:
-        """Read the present keys. An event may come from a board that lags."""
-        revision = yield from current_revision(caller, self._timeout_us)
-        epoch, listed = caller.epoch, KeysInMemoryOrFile(spools)
-        yield from list_into(caller, self._prefix, listed, lambda: self._timeout_us)
-        if epoch.is_over:
-            raise Unavailable("the cluster was replaced while its keys were read")
-        return Keys(Source(epoch.cluster_id, self._prefix), revision, listed.entries)
 
     def _apply(self, keys: Keys) -> None:
         before = self._store.record()
         plan = Plan(self._path, self._store.files, before, keys)
         plan.make({} if self._options.undoes_edits else self._applied, self._refused_names)
         self._versions, record = plan.versions, plan.record
+        self._lack = plan.lack
         state = hash((keys.source, *plan.present.items()))
         if record.changed_names and not self._may_try(state):
             self._tell([*plan.notes, f"{self._path} stays as it is until a key is written again"])

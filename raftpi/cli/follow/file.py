@@ -8,8 +8,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.follow.file_record import PRIVATE_MODE, FollowedRecord
-from raftpi.cli.follow.loop import CheckFailed, Follower, Options
+from raftpi.cli.follow.loop import CheckFailed, Follower, Options, cause_of
+from raftpi.cli.follow.reporter import Reading
 from raftpi.cli.output import print_line, print_note, shown
+from raftpi.client.core import key_value_calls
+from raftpi.client.core.routing.caller import Caller, Steps
+from raftpi.client.core.watching.watch_calls import current_revision
+from raftpi.client.tools.own_calls import make_call
 from raftpi.errors import Timeout, Unavailable, UsageError
 from raftpi.system.durable_file import new_file, replace_file
 from raftpi.system.file_changes import content_version
@@ -46,7 +51,7 @@ class FollowedFile(Follower):
         """Follow the key for ever. Raises Refused."""
         with closing(self._record), client.watch(self._key, after=0, exact=True) as events:
             self._record.note_permissions()
-            self._follow(client, events)
+            self._follow(client, events, self._key, is_prefix=False)
 
     def _examine(self) -> bool:
         self._record.note_permissions()
@@ -84,9 +89,8 @@ class FollowedFile(Follower):
     def _update(self, client: "Client") -> str:
         self._accept_changes()
         try:
-            # An event may come from a board that lags, and would bring an old value back.
-            entry = client.get(self._key)
-            self._read_revision = 0 if entry is None else entry.revision
+            self._reading, entry = make_call(client, self._read)
+            self._lack = ""
             if not _is_same_write(entry, self._applied):
                 self._applied = None
                 self._has_told_edit = False
@@ -104,10 +108,20 @@ class FollowedFile(Follower):
                 self._applied = entry
                 print_line(f"{self._path} has the value of revision {entry.revision}")
         except (CheckFailed, OSError, Timeout, Unavailable) as error:
+            self._lack = cause_of(error)
             if isinstance(error, OSError):  # a full disk says nothing about the value
                 self._tries.clear()
             return f"{self._path} stays as it is: {error}"
         return ""
+
+    def _read(self, caller: Caller) -> "Steps[tuple[Reading, Entry | None]]":
+        """Read the key. An event may come from a board that lags, and bring an old value back."""
+        revision = yield from current_revision(caller, self._options.timeout_us)
+        epoch = caller.epoch
+        entry = yield from key_value_calls.get(caller, self._key, self._options.timeout_us)
+        if epoch.is_over:
+            raise Unavailable("the cluster was replaced while the key was read")
+        return Reading(epoch, revision), entry
 
     def _replace(self, value: bytes) -> None:
         permissions = self._record.permissions()

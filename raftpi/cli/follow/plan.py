@@ -59,6 +59,7 @@ class Plan:
 
     `record` has the steps. `present` has the write for each file that has a key after them.
     `versions` has what was found at the name of each key, and in its way. `notes` are for the user.
+    `lack` is the first note on a key that lacks its file, although its name is that of a file.
     """
 
     def __init__(self, path: Path, files: Tree, before: DirectoryRecord, keys: Keys) -> None:
@@ -67,6 +68,7 @@ class Plan:
         self.present: dict[bytes, Write] = {}
         self.versions: dict[bytes, Version | None] = {}
         self.notes: list[str] = []
+        self.lack = ""
 
     def make(self, editable: Mapping[bytes, Write], refused: Container[bytes]) -> None:
         """Compare the files with the keys. Raises OSError.
@@ -109,6 +111,8 @@ class Plan:
 
     def _tell_fault(self, name: bytes, fault: str) -> None:
         self.notes.append(f"the key {shown(self._keys.source.prefix + name)} gets no file: {fault}")
+        if name_fault(name) is None:
+            self.lack = self.lack or self.notes[-1]
 
     def _is_left_over(self, known: KnownFile) -> bool:
         return known.is_left_over or self._before.source != self._keys.source

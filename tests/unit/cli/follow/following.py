@@ -55,9 +55,8 @@ class Site:
 
     def start(self, prefix=b"site/", **options):
         self.stop()
-        self.follower = FollowedDirectory(
-            str(self.path), prefix, Options(**options), TIMEOUT_S * 10**6
-        )
+        options = Options(timeout_us=TIMEOUT_S * 10**6, **options)
+        self.follower = FollowedDirectory(str(self.path), prefix, options)
 
     def stop(self):
         if self.follower is not None:

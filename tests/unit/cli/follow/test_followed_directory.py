@@ -385,7 +385,7 @@ def test_no_reload_runs_while_a_file_cannot_be_replaced(site, monkeypatch):
 
 def test_a_second_command_on_the_directory_is_refused(site):
     with pytest.raises(Refused, match=r"follows .* already"):
-        FollowedDirectory(str(site.path), b"other/", Options(), 1)
+        FollowedDirectory(str(site.path), b"other/", Options())
 
 
 def test_no_file_changes_under_the_reload_of_a_killed_command(site):

@@ -16,6 +16,7 @@ from raftpi.cli.follow import file_record as followed_record
 from raftpi.cli.follow import loop as followed_loop
 from raftpi.cli.follow.file import FollowedFile
 from raftpi.cli.follow.loop import Options
+from raftpi.cli.follow.reporter import Reading
 from raftpi.errors import Unavailable
 from raftpi.system.permissions import ACL_ATTRIBUTE
 from raftpi.system.shell_command import failure_of
@@ -46,6 +47,7 @@ class World:
         self.error = None
         self.read_count = 0
         self.reload_times_s = []
+        self.reports = []
 
     def follow(self, for_s, check=None, reload=LOAD, **options):
         self.end_s = self.now_s + for_s
@@ -60,15 +62,22 @@ class World:
     def put(self, value, is_reset=False):
         self.revision += 1
         self.entry = SimpleNamespace(value=value, revision=self.revision)
-        event = SimpleNamespace(revision=self.revision, changes=[value], is_reset=is_reset)
+        changes = [SimpleNamespace(key=b"key")]
+        event = SimpleNamespace(revision=self.revision, changes=changes, is_reset=is_reset)
         self.events.append(event)
 
-    def get(self, _key):
+    def read(self, _call):
         self.read_count += 1
         assert self.read_count < 1000, "it reads without a pause"
         if self.error:
             raise self.error
-        return self.entry
+        return Reading(None, self.revision), self.entry
+
+    def write(self, report, _epoch):
+        self.reports.append((self.now_s, report.revision, report.failure))
+
+    def close(self, deletes):
+        pass
 
     def watch(self, *_arguments, **_options):
         return nullcontext(self)
@@ -121,6 +130,8 @@ def world(file, monkeypatch):
     monkeypatch.setattr(followed_loop, "time", world)
     monkeypatch.setattr(followed_loop, "clock", world)
     monkeypatch.setattr(followed_record, "time", world)
+    monkeypatch.setattr(followed_file, "make_call", World.read)
+    monkeypatch.setattr(followed_loop, "ReportWriter", lambda *_: world)
     monkeypatch.setattr(followed_loop, "failure_of", world.run)
     monkeypatch.setattr("raftpi.system.durable_file.sync_file", lambda _descriptor: None)
     return world
@@ -467,3 +478,40 @@ def test_a_file_gets_no_acl_of_its_directory_that_it_did_not_have(world, file):
     world.follow(1)
     assert (file.read_text(), mode(file)) == ("new", 0o640)
     assert ACL_ATTRIBUTE not in os.listxattr(file)
+
+
+def test_each_write_is_reported_after_its_reload_and_an_idle_watcher_reports_nothing(world):
+    world.at(100, world.put, b"new")
+    world.at(200, world.put, b"second")
+    world.follow(3000, reload="true slow")
+    assert world.reports == [(20, 1, ""), (100, 2, ""), (220, 3, "")]
+
+
+@pytest.mark.parametrize(("command", "end_s"), [("check", 63), ("reload", 71)])
+def test_a_failure_and_its_end_are_reported_once_and_without_the_output(world, command, end_s):
+    world.at(50, Path("ready").touch)
+    world.follow(3000, **{command: "echo secret; test -e ready"})
+    assert world.reports == [(0, 1, f"the {command} ended with exit code 1"), (end_s, 1, "")]
+
+
+def test_a_read_that_fails_is_not_reported(world):
+    world.at(10, setattr, world, "error", Unavailable("no quorum"))
+    world.at(11, world.put, b"second")
+    world.at(15, setattr, world, "error", None)
+    world.follow(60)
+    assert world.reports == [(0, 1, ""), (18, 2, "")]
+
+
+def test_a_write_is_reported_also_if_it_was_read_before_its_event_came(world, file):
+    late = []
+    world.at(11, lambda: (world.put(b"second"), late.append(world.events.pop()), file.unlink()))
+    world.at(30, lambda: world.events.extend(late))
+    world.follow(60)
+    assert (world.reports, world.read_count) == ([(0, 1, ""), (30, 2, "")], 2)
+
+
+def test_a_reset_is_reported(world):
+    reset = SimpleNamespace(revision=1, changes=[], is_reset=True)
+    world.at(11, lambda: world.events.append(reset))
+    world.follow(60)
+    assert world.reports == [(0, 1, ""), (11, 1, "")]
