@@ -75,7 +75,7 @@ This is the file of a cluster of three boards with encryption, a dashboard and a
 
 The `[[member]]` tables are required, and so is `keys` in `[security]` if other machines can \
 reach the node. Without `id` in `[node]`, a board takes the member \
-that has its host name. Numbers are whole numbers; paths and other texts stand in quotes.
+with its host name. Numbers are whole numbers; paths and other texts stand in quotes.
 
 ## Check a file
 
@@ -109,7 +109,7 @@ raftpi`, on every board |
 | this board's own addresses, or any other section | `sudo systemctl restart raftpi`, on one \
 board at a time |
 
-A reload interrupts nothing. The journal says if a change still needs a restart. If the file has \
+A reload interrupts nothing. The journal says if a change still needs a restart. If the file contains \
 a mistake, the journal names it, and the node keeps its old settings.
 
 Deleting a `[[member]]` table does not take away that board's vote. The board stays connected \
@@ -175,7 +175,7 @@ SECTION_NOTES = {
     "`raftpi status --endpoints 192.168.1.21:7201 --key FILE`."
     "\n\nWith an IP "
     "address, a board listens on that address only. With a name, it listens on all "
-    "its addresses, unless its `/etc/hosts` has an address for this name. 127.0.0.1, "
+    "its addresses, unless its `/etc/hosts` lists an address for this name. 127.0.0.1, "
     "127.0.1.1 and ::1 do not count there, because Debian writes them for the name of"
     " the board itself.\n\n"
     "A board behind NAT needs different tables. Write its private address into its own "
