@@ -5,20 +5,21 @@
 
 import os
 from contextlib import ExitStack, closing, suppress
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from raftpi.cli.follow.directory_record import DirectoryRecord, Source
+from raftpi.cli.follow.directory_record import UNKNOWN_FILE, DirectoryRecord, Source
+from raftpi.cli.follow.file import copy_note
 from raftpi.cli.follow.loop import COMMAND_LIMIT_S, CheckFailed, Follower, Options, cause_of
-from raftpi.cli.follow.plan import Keys, Plan, Write, shown_path
+from raftpi.cli.follow.plan import Applied, Keys, Plan, shown_path
 from raftpi.cli.follow.reporter import Reading
-from raftpi.cli.follow.store import DirectoryStore, about
-from raftpi.cli.follow.tree import DIRECTORY_FLAGS, NAME_ERRORS, Tree, Version, pieces_of
+from raftpi.cli.follow.store import Blocked, DirectoryStore, about, unless_blocked
+from raftpi.cli.follow.tree import DIRECTORY_FLAGS, NAME_ERRORS, Tree, Version
 from raftpi.cli.listed_keys import KeysInMemoryOrFile
-from raftpi.cli.output import print_line, print_note
+from raftpi.cli.output import print_line, print_note, shown
 from raftpi.client.core.list_calls import list_into
 from raftpi.client.core.routing.caller import Caller, Steps
+from raftpi.client.core.routing.own_cluster import step_of
 from raftpi.client.core.watching.watch_calls import current_revision
 from raftpi.client.tools.own_calls import make_call
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Unavailable, UsageError
@@ -71,8 +72,10 @@ class FollowedDirectory(Follower):
         """
         path = Path(os.path.realpath(name))
         self._prefix = prefix
-        # The write of each key whose value its file has had since the start of this command.
-        self._applied: dict[bytes, Write] = {}
+        self._applied = Applied({}, {})
+        # The last change that the check has accepted, and the one whose copies it has refused.
+        self._accepted: int | None = None
+        self._refused: tuple[int, Version] | None = None
         self._versions: dict[bytes, Version | None] = {}
         self._refused_names: set[bytes] = set()
         self._told_notes: set[str] = set()
@@ -88,12 +91,17 @@ class FollowedDirectory(Follower):
 
     def close(self) -> None:
         """Let another command follow the directory."""
+        with suppress(OSError):
+            self._remove_copies()
         self._store.close()
 
     def follow(self, client: "Client") -> None:
         """Follow the prefix for ever. Raises Refused."""
         with client.watch(self._prefix, after=0) as events:
             self._follow(client, events, self._prefix, is_prefix=True)
+
+    def _has_revision(self) -> bool:
+        return self._store.has_revision()
 
     def _examine(self) -> bool:
         return not self._is_as_known()
@@ -128,7 +136,8 @@ class FollowedDirectory(Follower):
         if epoch.is_over:
             raise Unavailable("the cluster was replaced while its keys were read")
         self._reading = Reading(epoch, revision)
-        return Keys(Source(epoch.cluster_id, self._prefix), revision, listed.entries)
+        source = Source(epoch.cluster_id, self._prefix, step_of(revision))
+        return Keys(source, revision, listed.entries)
 
     def _write(self, keys: Keys | None) -> str:
         """Finish an interrupted revision, and install these keys. Return the failure, or ""."""
@@ -139,32 +148,42 @@ class FollowedDirectory(Follower):
                 before.close()
             self._store.check_no_reload()
             self._finish()
-            if keys is not None:
-                self._apply(keys)
+            blocked = {} if keys is None else self._apply(keys)
         except (CheckFailed, OSError, RaftpiError) as error:
             self._lack = cause_of(error)
             if not isinstance(error, OSError):
                 return f"{self._path} stays as it is: {error}"
-            self._tries.clear()  # a full disk says nothing about the values
             if self._store.is_unfinished():
                 return f"{self._path} does not have all new files yet: {error}"
             return f"the update of {self._path} has failed: {error}"
-        return ""
+        if not blocked:
+            return ""
+        (name, reason), others = min(blocked.items()), len(blocked) - 1
+        self._lack = f"{shown_path(self._path, name)} cannot be changed ({reason})"
+        self._lack += f", nor can {others} more" if others else ""
+        return self._lack
 
-    def _apply(self, keys: Keys) -> None:
+    def _apply(self, keys: Keys) -> Blocked:
         before = self._store.record()
         plan = Plan(self._path, self._store.files, before, keys)
-        plan.make({} if self._options.undoes_edits else self._applied, self._refused_names)
-        self._versions, record = plan.versions, plan.record
-        self._lack = plan.lack
+        plan.make(self._applied, self._refused_names, undoes_edits=self._options.undoes_edits)
+        self._versions, self._lack, record = plan.versions, plan.lack, plan.record
         state = hash((keys.source, *plan.present.items()))
         if record.changed_names and not self._may_try(state):
             self._tell([*plan.notes, f"{self._path} stays as it is until a key is written again"])
-            return
+            return {}
         self._tell(plan.notes)
+        if record.changed_names and self._options.check:
+            self._check(self._options.check, plan, keys, state)
+        self._remove_copies()
         if record.changed_names or record != before:
-            self._install(plan, keys)
-        self._applied = plan.present
+            self._install(plan, keys, before)
+        if record.changed_names:
+            self._tries.append(state)
+            self._accepted = None
+        writes = {name: one for name, one in plan.present.items() if name not in plan.blocked}
+        self._applied = Applied(writes, plan.equal)
+        return plan.blocked
 
     def _tell(self, notes: list[str]) -> None:
         """Print the notes that the last update did not have."""
@@ -173,19 +192,63 @@ class FollowedDirectory(Follower):
                 print_note(note)
         self._told_notes = set(notes)
 
-    def _install(self, plan: Plan, keys: Keys) -> None:
-        if plan.record.changed_names and self._options.check:
-            with self._store.new_files() as copies:  # the check may change them
-                self._write_new_files(plan.record, keys, copies)
-                self._copy_files(plan.present.keys() - set(plan.record.writes), copies)
-                self._run_check(self._store.new_path)
-        with self._store.new_files() as new:
-            record = self._write_new_files(plan.record, keys, new)
+    def _check(self, check: str, plan: Plan, keys: Keys, state: int) -> None:
+        """Raise CheckFailed unless the check accepts copies of the files. It may change them."""
+        record, store = plan.record, self._store
+        change = hash((state, *plan.versions.items(), *record.changed_names))
+        if change == self._accepted:  # as when a blocked file is tried again
+            return
+        if self._refused != (change, store.new_versions(plan.present)):
+            with store.new_files(keeps=True) as copies:
+                self._write_copies(plan, keys, copies)
+            self._refused = change, store.new_versions(plan.present)
+        gone = map(os.fsdecode, [*record.removals, *record.prunes])
+        changes: dict[Path, Path | None] = {self._path / name: None for name in gone}
+        for name in map(os.fsdecode, record.writes):
+            changes[self._path / name] = store.new_path / name
+        self._run_check(check, store.new_path, changes)
+        self._accepted = change
+
+    def _write_copies(self, plan: Plan, keys: Keys, copies: Tree) -> None:
+        """Write all files for the check. With hard links, it could change the files in use."""
+        blocked = self._write_new_files(plan.record, keys, copies)
+        for name, entry in keys.named() if blocked else ():
+            if name in blocked:  # the check judges the whole revision
+                with about(name):
+                    copies.remove(name)
+                    copies.create(name, entry.value, None)
+        for name in plan.present.keys() - {*plan.record.writes, *plan.blocked}:
+            with about(name), self._store.files.reading(name) as file:
+                if file is not None:
+                    with suppress(FileExistsError):  # see NAME_ERRORS
+                        copies.copy(name, file)
+
+    def _remove_copies(self) -> None:
+        self._refused = None
+        if self._store.new_path.exists() and not self._store.is_unfinished():
+            self._store.remove_new_files()
+
+    def _install(self, plan: Plan, keys: Keys, before: DirectoryRecord) -> None:
+        """Do the steps of the plan, except those that it gets as `blocked` meanwhile."""
+        record, store = plan.record, self._store
+        with store.new_files() as new:
+            plan.blocked |= self._write_new_files(record, keys, new)
+            for name in record.changed_names:
+                if name not in plan.blocked and before.files.get(name, UNKNOWN_FILE).is_found:
+                    with unless_blocked(name, plan.blocked):
+                        self._keep_original(name)
+            record.leave_out(plan.blocked, before)
             versions = {name: new.version(name) for name in record.writes}
-            self._store.commit(record, new)
-        self._store.finish(needs_reload=bool(self._options.reload))
+            store.commit(record, new)
+        plan.blocked |= store.finish(record, needs_reload=bool(self._options.reload))
+        versions = {name: versions[name] for name in record.writes}
         self._versions |= versions
+        plan.equal |= versions
         self._print_changes(plan)
+
+    def _keep_original(self, name: bytes) -> None:
+        if copy := self._store.keep_original(name):
+            print_note(copy_note(shown_path(self._path, name), shown(bytes(copy))))
 
     def _print_changes(self, plan: Plan) -> None:
         """Say what was done. Somebody may have changed a file since the plan was made."""
@@ -199,16 +262,17 @@ class FollowedDirectory(Follower):
                 revision = plan.present[name].revision
                 print_line(f"{shown_path(self._path, name)} has the value of revision {revision}")
 
-    def _write_new_files(self, record: DirectoryRecord, keys: Keys, new: Tree) -> DirectoryRecord:
-        """Write the files that differ. Return the record with their permissions."""
-        wanted, permissions = set(record.writes), dict(record.permissions)
+    def _write_new_files(self, record: DirectoryRecord, keys: Keys, new: Tree) -> Blocked:
+        """Write the files that differ, and note their permissions in the record."""
+        wanted, permissions, files = set(record.writes), record.permissions, self._store.files
+        blocked: Blocked = {}
         refusal = None
-        for name, entry in keys.named():
+        for name, entry in keys.named() if wanted else ():
             if name not in wanted:
                 continue
             try:
-                with about(name):
-                    permissions[name] = new.create(name, [entry.value], permissions.get(name))
+                with unless_blocked(name, blocked):
+                    permissions[name] = new.create(name, entry.value, permissions.get(name), files)
             except OSError as error:
                 if error.errno not in NAME_ERRORS:
                     raise
@@ -216,18 +280,11 @@ class FollowedDirectory(Follower):
                 refusal = error
         if refusal is not None:
             raise refusal  # the next plan leaves all these names out
-        return replace(record, permissions=permissions)
-
-    def _copy_files(self, names: set[bytes], new: Tree) -> None:
-        """Copy files for the check. With hard links, a check could change the files in use."""
-        for name in names:
-            with about(name), self._store.files.reading(name) as file:
-                if file is not None:
-                    with suppress(FileExistsError):  # see NAME_ERRORS
-                        new.create(name, pieces_of(file), read_permissions(file.fileno()))
+        return blocked
 
     def _finish(self) -> None:
-        if self._store.finish(needs_reload=bool(self._options.reload)):
+        record = self._store.unfinished_record()
+        if record and not self._store.finish(record, needs_reload=bool(self._options.reload)):
             print_line(f"{self._path} has all files of the change that was interrupted")
 
     def _run_reload(self) -> str:

@@ -1,20 +1,37 @@
 """What `raftpi watch --file` remembers of a file, also after a restart.
 
-An empty hidden file beside it has the same permissions, and the time of the last reload as its
-time of modification. If that cannot be written, both are still known until the command ends.
+A hidden file beside it has the same permissions, the time of the last reload as its time of
+modification, and an `Origin`. If that cannot be written, all is still known until the command ends.
 """
 
 import os
 import stat
 import time
 from contextlib import suppress
+from enum import Enum
 from pathlib import Path
 from typing import BinaryIO
 
-from raftpi.system.durable_file import new_file
+from raftpi.system.durable_file import new_file, set_mode
 from raftpi.system.permissions import Permissions, read_permissions, set_permissions
 
 PRIVATE_MODE = 0o600
+
+
+class Origin(Enum):
+    """Where a followed file comes from. The value is the content of its record."""
+
+    OWN = b""  # the command has written it, or has kept a copy
+    FOUND = b"found"
+    EQUAL = b"equal"  # it was found, and had the value of its key
+
+
+def allow_running_script(descriptor: int, content: bytes) -> None:
+    """If a new file begins with #!, let all run it who may read it."""
+    if content.startswith(b"#!"):
+        with suppress(OSError):  # on FAT, the options of the mount decide
+            mode = stat.S_IMODE(os.fstat(descriptor).st_mode)
+            set_mode(descriptor, mode | (mode & 0o444) >> 2)
 
 
 class ReloadTime:
@@ -51,8 +68,10 @@ class FollowedRecord:
         self._last_file: BinaryIO | None = None
         self._permissions: Permissions | None = None
         self.reload_time = ReloadTime(self._path)
-        with suppress(OSError), _open_regular(self._path) as record:
+        self.origin = Origin.FOUND
+        with suppress(OSError, ValueError), _open_regular(self._path) as record:
             self._permissions = read_permissions(record.fileno())
+            self.origin = Origin(record.read(16))
 
     def permissions(self) -> Permissions | None:
         """Return those of the file, or the last that it had, or None if it never existed.
@@ -75,6 +94,13 @@ class FollowedRecord:
         with suppress(OSError):
             self.permissions()
 
+    def note_origin(self, origin: Origin) -> None:
+        """Remember this origin, and the present permissions of the file."""
+        earlier, self.origin = self.origin, origin
+        if origin != earlier and self._permissions is not None:
+            self._save(self._permissions)
+        self.note_permissions()
+
     def close(self) -> None:
         """Close the followed file."""
         if self._last_file is not None:
@@ -84,6 +110,7 @@ class FollowedRecord:
     def _save(self, permissions: Permissions) -> None:
         with suppress(OSError), new_file(self._path, mode=PRIVATE_MODE) as record:
             set_permissions(record.fileno(), permissions)
+            record.write(self.origin.value)
         self.reload_time.save()
 
 

@@ -2,13 +2,14 @@
 
 import os
 from collections.abc import Callable, Container, Iterable, Mapping
-from itertools import islice
+from dataclasses import replace
+from itertools import filterfalse, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from raftpi.cli.follow.directory_record import DirectoryRecord, KnownFile, Source
+from raftpi.cli.follow.directory_record import UNKNOWN_FILE, DirectoryRecord, KnownFile, Source
 from raftpi.cli.follow.file import edit_note
-from raftpi.cli.follow.store import about
+from raftpi.cli.follow.store import Blocked, unless_blocked
 from raftpi.cli.follow.tree import (
     REFUSED_NAME,
     Checksum,
@@ -37,6 +38,16 @@ class Write(NamedTuple):
     checksum: Checksum
 
 
+class Applied(NamedTuple):
+    """The write of each key whose value its file has had since the start of this command.
+
+    `versions` are those that the files had with that value.
+    """
+
+    writes: Mapping[bytes, Write]
+    versions: Mapping[bytes, Version | None]
+
+
 class Keys(NamedTuple):
     """The keys of one moment. It has all changes up to `revision`."""
 
@@ -60,6 +71,8 @@ class Plan:
     `record` has the steps. `present` has the write for each file that has a key after them.
     `versions` has what was found at the name of each key, and in its way. `notes` are for the user.
     `lack` is the first note on a key that lacks its file, although its name is that of a file.
+    `blocked` are the files that may not be read. `equal` has the versions of the files that
+    have the value of their key.
     """
 
     def __init__(self, path: Path, files: Tree, before: DirectoryRecord, keys: Keys) -> None:
@@ -69,27 +82,38 @@ class Plan:
         self.versions: dict[bytes, Version | None] = {}
         self.notes: list[str] = []
         self.lack = ""
+        self.blocked: Blocked = {}
+        self.equal: dict[bytes, Version | None] = {}
+        self._needed_directories: set[bytes] = set()
 
-    def make(self, editable: Mapping[bytes, Write], refused: Container[bytes]) -> None:
+    def make(self, applied: Applied, refused: Container[bytes], *, undoes_edits: bool) -> None:
         """Compare the files with the keys. Raises OSError.
 
-        `editable`: a file may differ from this write of its key.
         `refused`: names that the file system has not accepted.
         """
-        names = self._usable_names(refused)
-        for name, known in self._before.files.items():
+        before, names = self._before, self._usable_names(refused)
+        for name, known in before.files.items():
             if name not in names:
-                with about(name):
+                with unless_blocked(name, self.blocked):
                     self._plan_without_key(name, known)
+        if not names and before.files and not self._keys.source.continues(before.source):
+            # The empty cluster between a wipe and a restore must not break their connection.
+            self.record = replace(before, writes=[], removals={}, prunes=[])
+            return
+        self._plan_prunes()
         for name, entry in self._keys.named():
             if name in names:
-                with about(name):
-                    self._plan_with_key(name, entry, editable.get(name))
-        for name in self.record.changed_names:
-            with about(name):
-                self._files.check_writable(name)
+                write = Write(entry.revision, checksum([entry.value]))
+                self.versions[name] = self._files.version(name)
+                if not self._plan_unchanged(name, write, applied):
+                    is_editable = not undoes_edits and write == applied.writes.get(name)
+                    with unless_blocked(name, self.blocked):
+                        self._plan_with_key(name, entry.value, write, is_editable=is_editable)
+        self.record.leave_out(self.blocked, before)
+        above = {path for name in self.record.writes for path in parents(name)}
+        self.record.directories.update(filterfalse(self._files.is_directory, above))
         permissions = self.record.permissions
-        gone = (one for one in self._before.permissions.items() if one[0] not in permissions)
+        gone = (one for one in before.permissions.items() if one[0] not in permissions)
         permissions.update(list(islice(gone, GONE_COUNT)))
 
     def _usable_names(self, refused: Container[bytes]) -> set[bytes]:
@@ -97,10 +121,10 @@ class Plan:
             name: REFUSED_NAME if name in refused else name_fault(name)
             for name, _ in self._keys.named()
         }
-        directories = {
+        self._needed_directories = {
             path for name, fault in faults.items() if fault is None for path in parents(name)
         }
-        for name in directories & faults.keys():
+        for name in self._needed_directories & faults.keys():
             faults[name] = "other keys need it as a directory"
         for name, fault in faults.items():
             if fault is not None:
@@ -115,7 +139,7 @@ class Plan:
             self.lack = self.lack or self.notes[-1]
 
     def _is_left_over(self, known: KnownFile) -> bool:
-        return known.is_left_over or self._before.source != self._keys.source
+        return known.is_left_over or not self._keys.source.continues(self._before.source)
 
     def _plan_without_key(self, name: bytes, known: KnownFile) -> None:
         with self._files.reading(name) as file:
@@ -134,23 +158,55 @@ class Plan:
                 return
         self.notes.append(f"{shown_path(self._path, name)} has no key, but stays: {reason}")
 
-    def _plan_with_key(self, name: bytes, entry: "Entry | Item", editable: Write | None) -> None:
-        self.versions[name] = self._files.version(name)
-        if obstacle := self._files.obstacle(name, self.record.removals):
+    def _plan_prunes(self) -> None:
+        gone = set(self.record.removals)
+        for path in sorted(self._before.directories, reverse=True):  # the innermost first
+            if not self._files.is_directory(path):
+                continue
+            if path in self._needed_directories or not gone.issuperset(self._files.names_in(path)):
+                self.record.directories.add(path)
+            else:
+                self.record.prunes.append(path)
+                gone.add(path)
+
+    def _plan_unchanged(self, name: bytes, write: Write, applied: Applied) -> bool:
+        """Take a file over without opening it, if neither it nor its key has changed."""
+        known, permissions = self._before.files.get(name), self._before.permissions.get(name)
+        version = self.versions[name]
+        if known is None or permissions is None or version is None:
+            return False
+        if write != applied.writes.get(name) or version != applied.versions.get(name):
+            return False
+        self.present[name], self.record.permissions[name] = write, permissions
+        self._note_equal(name, write, known)
+        return True
+
+    def _note_equal(self, name: bytes, write: Write, known: KnownFile) -> None:
+        self.record.files[name] = KnownFile(write.checksum, is_found=known.is_found)
+        self.equal[name] = self.versions[name]
+
+    def _obstacle(self, name: bytes) -> str | None:
+        obstacle = self._files.obstacle(name, self.record.removals)
+        if not obstacle and self._files.is_directory(name) and name not in self.record.prunes:
+            return f"{shown(name)} is or contains a directory that this command has not made"
+        return obstacle
+
+    def _plan_with_key(self, name: bytes, value: bytes, write: Write, *, is_editable: bool) -> None:
+        if obstacle := self._obstacle(name):
             self._tell_fault(name, obstacle)
             self.versions.update((path, self._files.version(path)) for path in parents(name))
             return
-        write = self.present[name] = Write(entry.revision, checksum([entry.value]))
-        known = self._before.files.get(name, KnownFile(None))
+        self.present[name] = write
+        known = self._before.files.get(name, UNKNOWN_FILE)
         with self._files.reading(name) as file:
             if file is not None:
                 self.record.permissions[name] = read_permissions(file.fileno())
-                if file.read(len(entry.value) + 1) == entry.value:
-                    self.record.files[name] = KnownFile(known.written and write.checksum)
+                if file.read(len(value) + 1) == value:
+                    self._note_equal(name, write, known)
                     return
-                if write == editable:
-                    self.record.files[name] = KnownFile(known.written)
-                    self.notes.append(edit_note(shown_path(self._path, name), entry.revision))
+                if is_editable:
+                    self.record.files[name] = known._replace(is_left_over=False)
+                    self.notes.append(edit_note(shown_path(self._path, name), write.revision))
                     return
         self.record.files[name] = KnownFile(write.checksum)
         self.record.writes.append(name)

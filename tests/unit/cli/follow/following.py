@@ -7,6 +7,7 @@ from raftpi.cli.follow.directory import FollowedDirectory
 from raftpi.cli.follow.loop import Options
 from raftpi.cli.follow.store import HIDDEN
 from raftpi.client import Client, Delete, Put
+from raftpi.command import RECOVERED_INDEX_STEP
 from raftpi.coordination import Transaction
 from raftpi.errors import Unavailable
 from tests.support.fake_node import FakeCluster
@@ -15,13 +16,13 @@ TIMEOUT_S = 60
 
 
 def files_in(directory):
-    """Return the content of each regular file by its name, without the hidden subdirectory."""
+    """Return the content of each regular file by its name, without those of the command."""
     return {
         str(path.relative_to(directory)): path.read_bytes()
         for path in Path(directory).rglob("*")
         if path.is_file()
         and not path.is_symlink()
-        and HIDDEN not in path.relative_to(directory).parts
+        and not any(part.startswith(HIDDEN) for part in path.relative_to(directory).parts)
     }
 
 
@@ -45,12 +46,14 @@ class Site:
         self.client.close()
         self.cluster.close()
 
-    def replace_cluster(self):
+    def replace_cluster(self, step=0):
+        """A step above the last one is that of a restore."""
         cluster_id = self.cluster.cluster_id
         self.client.close()
         self.cluster.close()
         self.cluster = FakeCluster(1)
         self.cluster.cluster_id = cluster_id + 1
+        self.cluster.index += step * RECOVERED_INDEX_STEP
         self.client = Client(self.cluster.endpoints, timeout_s=TIMEOUT_S)
 
     def start(self, prefix=b"site/", **options):

@@ -13,6 +13,7 @@ from unittest.mock import Mock
 import pytest
 
 from raftpi.cli.follow import directory as followed_directory
+from raftpi.cli.follow import loop as followed_loop
 from raftpi.cli.follow import plan as followed_plan
 from raftpi.cli.follow import tree as followed_tree
 from raftpi.cli.follow.directory import FollowedDirectory
@@ -32,6 +33,7 @@ LOAD = 'echo $(cat "$1"/*) >> loaded'
 def site(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(followed_tree, "sync_file", lambda _descriptor: None)
+    monkeypatch.setattr(followed_loop, "can_preview", lambda: False)
     with closing(Site(tmp_path / "site")) as site:
         site.start()
         yield site
@@ -104,15 +106,52 @@ def test_nothing_changes_without_a_quorum(site):
 @pytest.mark.parametrize("undoes_edits", [False, True])
 def test_edited_files_and_those_of_others_are_never_removed(site, undoes_edits, capsys):
     (site.path / "local").write_bytes(b"own")
-    (site.path / "found").write_bytes(b"1")
     site.start(undoes_edits=undoes_edits)
-    site.follow({"found": b"1", "edited": b"1", "written": b"1"})
+    site.follow({"edited": b"1", "written": b"1"})
     (site.path / "edited").write_bytes(b"2")
-    site.follow({"found": None, "edited": None, "written": None})
-    assert site.files() == {"local": b"own", "found": b"1", "edited": b"2"}
-    notes = capsys.readouterr().err
-    assert "edited has no key, but stays: it was edited" in notes
-    assert "found has no key, but stays: this command did not write it" in notes
+    site.follow({"edited": None, "written": None})
+    assert site.files() == {"local": b"own", "edited": b"2"}
+    assert "edited has no key, but stays: it was edited" in capsys.readouterr().err
+
+
+def test_a_file_that_was_found_is_kept_before_it_is_first_replaced_or_removed(site, capsys):
+    found = {"equal": b"1", "d/equal": b"1", "d/other": b"own"}
+    (site.path / "d").mkdir()
+    for name, content in found.items():
+        (site.path / name).write_bytes(content)
+        (site.path / name).chmod(0o640)
+    site.follow(dict.fromkeys([*found, "new"], b"1"))
+    site.start()
+    site.follow({"equal": None, "d/equal": b"2", "d/other": b"2", "new": b"2"})
+    site.follow(dict.fromkeys([*found, "new"]))
+    copies = site.path / HIDDEN / "original/1"
+    assert (site.files(), files_in(copies), (site.path / "d").is_dir()) == ({}, found, True)
+    assert {mode(copies / name) for name in found} == {0o640}
+    assert capsys.readouterr().err.count(f"keeps a copy as {copies}/") == 3
+    (site.path / "equal").write_bytes(b"own again")
+    site.follow({"equal": b"3"})
+    assert files_in(copies.with_name("2")) == {"equal": b"own again"}
+
+
+@pytest.mark.parametrize("is_wiped_first", [False, True])
+def test_a_restored_cluster_is_the_same_source(site, is_wiped_first):
+    site.follow({"backed-up": b"1", "later": b"1"})
+    if is_wiped_first:
+        site.replace_cluster()
+        assert (site.turn(), len(site.files())) == ("", 2)
+    site.replace_cluster(step=1)
+    site.follow({"backed-up": b"1"})
+    assert site.files() == {"backed-up": b"1"}
+    site.replace_cluster(step=1)
+    site.follow({"of-another-cluster": b"1"})
+    assert len(site.files()) == 2
+
+
+def test_a_change_opens_no_other_file(site, monkeypatch):
+    site.follow({"a": b"1", "b": b"1"})
+    monkeypatch.setattr(os, "open", opened := Mock(wraps=os.open))
+    site.follow({"a": b"2"})
+    assert {b"a", b"b"} & {call.args[0] for call in opened.call_args_list} == {b"a"}
 
 
 def test_a_file_that_is_edited_during_the_check_is_not_removed(site, capsys):
@@ -269,7 +308,8 @@ def test_symbolic_links_and_special_files_are_left_alone(site, tmp_path, capsys)
 def test_a_link_that_appears_during_the_check_is_not_followed(site, tmp_path):
     (tmp_path / "outside").mkdir()
     site.start(check="ln -s ../outside site/d")
-    site.follow({"d/a": b"1"})
+    site.write({"d/a": b"1"})
+    assert site.turn().endswith("a cannot be changed (d is a symbolic link or a special file)")
     assert files_in(tmp_path / "outside") == {}
 
 
@@ -279,6 +319,9 @@ def test_a_file_becomes_a_directory_and_back(site):
     assert site.files() == {"a/b/c": b"below"}
     (site.path / "a/empty").mkdir()
     site.follow({"a": b"file", "a/b/c": None})
+    assert site.follower._lack.endswith("a directory that this command has not made")
+    (site.path / "a/empty").rmdir()
+    assert (site.turn(), site.follower._lack) == ("", "")
     assert site.files() == {"a": b"file"}
 
 
@@ -320,6 +363,25 @@ def test_an_acl_is_kept_also_after_a_deletion(site):
     assert os.getxattr(site.path / "a", ACL_ATTRIBUTE) == ACL
 
 
+def test_a_new_file_inherits_from_its_real_directory(site, tmp_path):
+    (shared := site.path / "shared").mkdir()
+    set_acl(shared, "system.posix_acl_default")
+    if os.geteuid() == 0:
+        os.chown(shared, 0, OTHER_ID)
+    shared.chmod(0o2750)
+    (shared / "usual").touch()
+    site.follow({"shared/a": b"1", "shared/d/b": b"1", "script": b"#!/bin/sh"})
+    found = {
+        (path.stat().st_gid, mode(path), os.getxattr(path, ACL_ATTRIBUTE))
+        for path in (shared / "usual", shared / "a", shared / "d/b")
+    }
+    assert len(found) == 1
+    (tmp_path / "program").touch(0o777)
+    assert mode(site.path / "script") == mode(tmp_path / "program")
+    site.follow({"shared/d/b": None})
+    assert sorted(path.name for path in shared.iterdir()) == ["a", "usual"]
+
+
 def test_the_record_keeps_only_the_latest_files_that_are_gone(site, monkeypatch):
     monkeypatch.setattr(followed_plan, "GONE_COUNT", 2)
     for number in range(1, 7):
@@ -344,17 +406,71 @@ def test_what_the_check_does_to_a_file_is_not_installed(site, edit):
     assert site.files() == {"a": b"1"}
 
 
-def test_a_refused_revision_changes_no_file_and_is_not_tried_for_ever(site):
+def test_a_refused_revision_changes_no_file_and_is_checked_again_without_new_copies(
+    site, monkeypatch
+):
     site.follow({"a": b"1", "b": b"1"})
     site.start(check='echo >> checked; ! grep -rq bad "$1"', reload=LOAD)
     site.write({"a": b"bad", "b": None, "c": b"2"})
     assert site.turn() == f"{site.path} stays as it is: the check ended with exit code 1"
-    for _ in range(TRY_LIMIT_COUNT + 1):
-        site.turn()
-    assert (site.files(), Path("checked").stat().st_size) == ({"a": b"1", "b": b"1"}, 10)
+    with monkeypatch.context() as patch:
+        patch.setattr(followed_tree.Tree, "_new", Mock(side_effect=AssertionError))
+        for _ in range(TRY_LIMIT_COUNT + 1):
+            site.turn()
+    assert (site.files(), Path("checked").stat().st_size) == ({"a": b"1", "b": b"1"}, 12)
+    site.follow({"a": b"1", "b": b"1", "c": None})
     assert not (site.path / HIDDEN / "new").exists()
     site.follow({"a": b"2"})
-    assert loaded() == ["22"]
+    assert loaded() == ["21"]
+
+
+def test_what_a_failed_check_does_to_a_copy_is_not_checked_next(site):
+    site.start(check='grep -q more "$1"/a || { echo more >> "$1"/a; false; }')
+    site.write({"a": b"1"})
+    assert site.turn() == site.turn() != ""
+
+
+def test_a_file_that_is_changed_after_each_try_is_a_failure(site):
+    site.start(undoes_edits=True)
+    site.write({"a": b"1"})
+    for _ in range(TRY_LIMIT_COUNT + 1):
+        assert site.follower._lack == ""
+        site.turn()
+        (site.path / "a").write_bytes(b"edited")
+    assert site.follower._lack == "something else has changed a file after each of 10 tries"
+
+
+def test_a_revision_is_there_only_after_the_first_was_accepted(site):
+    site.start(check='! grep -rq bad "$1"')
+    found = []
+    for value in (b"bad", b"good", b"bad"):
+        site.write({"a": value})
+        site.turn()
+        found.append(site.follower._has_revision())
+    assert found == [False, True, True]
+
+
+@pytest.mark.parametrize("value", [b"2", None])
+def test_a_blocked_file_stops_no_other_and_causes_no_further_reload(site, monkeypatch, value):
+    site.start(reload=LOAD, check="echo >> checked")
+    site.follow({"a": b"1", "b": b"1"})
+
+    def blocking(function):
+        def call(name, *arguments, **directories):
+            if name == b"b":
+                raise OSError(errno.EBUSY, "busy")
+            function(name, *arguments, **directories)
+
+        return call
+
+    with monkeypatch.context() as patch:
+        for name in ("replace", "unlink"):
+            patch.setattr(os, name, blocking(getattr(os, name)))
+        site.write({"a": b"2", "b": value})
+        failures = {site.turn() for _ in range(TRY_LIMIT_COUNT + 2)}
+        assert failures == {f"{site.path}/b cannot be changed ({os.strerror(errno.EBUSY)})"}
+    assert (site.turn(), loaded()) == ("", ["11", "21", "22" if value else "2"])
+    assert Path("checked").stat().st_size == 3
 
 
 def test_a_failed_reload_is_repeated_after_a_restart_and_without_a_quorum(site):
@@ -366,20 +482,20 @@ def test_a_failed_reload_is_repeated_after_a_restart_and_without_a_quorum(site):
     assert (site.turn(), loaded()) == ("", ["1"])
 
 
-def test_no_reload_runs_while_a_file_cannot_be_replaced(site, monkeypatch):
+def test_no_reload_runs_while_the_disk_fails(site, monkeypatch):
     site.start(reload=LOAD)
     site.follow({"a": b"1", "b": b"1"})
     replace = os.replace
 
-    def be_busy(source, target, **directories):
+    def fail(source, target, **directories):
         if target == b"b":
-            raise OSError(errno.EBUSY, "busy")
+            raise OSError(errno.EIO, "failed")
         replace(source, target, **directories)
 
     with monkeypatch.context() as patch:
-        patch.setattr(os, "replace", be_busy)
+        patch.setattr(os, "replace", fail)
         site.write({"a": b"2", "b": b"2"})
-        assert site.turn().endswith("does not have all new files yet: [Errno 16] busy: 'b'")
+        assert site.turn().endswith("does not have all new files yet: [Errno 5] failed: 'b'")
     assert (site.turn(), loaded()) == ("", ["11", "22"])
 
 

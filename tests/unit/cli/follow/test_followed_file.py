@@ -8,6 +8,7 @@ from contextlib import nullcontext
 from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -95,10 +96,10 @@ class World:
     def time(self):
         return self.now_s + self.calendar_offset_s
 
-    def run(self, command, *arguments):
+    def run(self, command, *arguments, **options):
         if Path(arguments[1][0]) == Path.cwd() / "file":
             self.reload_times_s.append(self.now_s)
-        failure = failure_of(command, *arguments)
+        failure = failure_of(command, *arguments, **options)
         if command.startswith("true slow"):
             self.sleep(20)
         return failure
@@ -133,6 +134,7 @@ def world(file, monkeypatch):
     monkeypatch.setattr(followed_file, "make_call", World.read)
     monkeypatch.setattr(followed_loop, "ReportWriter", lambda *_: world)
     monkeypatch.setattr(followed_loop, "failure_of", world.run)
+    monkeypatch.setattr(followed_loop, "can_preview", lambda: False)
     monkeypatch.setattr("raftpi.system.durable_file.sync_file", lambda _descriptor: None)
     return world
 
@@ -192,11 +194,12 @@ def test_the_file_is_left_alone(world, file, case):
     assert sorted(path.name for path in file.parent.iterdir()) == [".file.follow", "file", "link"]
 
 
-def test_the_check_sees_the_real_name_where_no_service_loads_it(world, file):
+def test_the_check_sees_the_real_name_where_no_service_loads_it(world, file, capsys):
     world.follow(1, check='{ basename "$1"; cat "$1" file; ls; } > .seen')
     assert Path(".seen").read_text() == "file\nnewoldfile\nlink\n"
     assert (file.read_text(), mode(file)) == ("new", 0o640)
     assert not any(path.is_dir() for path in Path().iterdir())
+    assert "the check finds the new content only in $1" in capsys.readouterr().err
 
 
 def test_an_idle_watcher_reads_no_key_and_writes_nothing_also_after_a_restart(world, file):
@@ -216,9 +219,15 @@ def test_a_failed_reload_is_repeated_ever_later_and_after_a_restart(world):
     assert loaded() == "new"
 
 
-def test_a_refused_value_is_not_written_for_ever(world, file):
-    world.follow(3000, check="echo >> checked; false")
-    assert file.with_name("checked").stat().st_size == 10
+def test_a_refused_value_is_checked_for_ever_but_written_once(world, file, monkeypatch):
+    monkeypatch.setattr(followed_file, "new_file", writes := Mock(wraps=followed_file.new_file))
+    world.follow(2000, check="echo >> checked; false")
+    assert (file.with_name("checked").stat().st_size, writes.call_count) == (14, 1)
+
+
+def test_what_a_failed_check_does_to_the_file_is_not_checked_next(world, file):
+    world.follow(10, check='grep -q more "$1" || { echo more >> "$1"; false; }')
+    assert file.read_text() == "old"
 
 
 def test_the_first_change_is_prompt_and_later_ones_are_gathered(world):
@@ -348,7 +357,7 @@ def test_an_edit_outlasts_a_reset_of_the_watch_and_a_repeated_reload(world, file
 def test_a_file_that_was_only_touched_does_not_differ(world, file, capsys):
     world.at(1, os.utime, file, (0, 0))
     world.follow(20)
-    assert capsys.readouterr().err == ""
+    assert "differs" not in capsys.readouterr().err
 
 
 def test_a_refused_value_is_applied_when_the_check_accepts_it(world, file):
@@ -427,7 +436,7 @@ def test_nobody_can_open_the_new_file_before_it_has_its_permissions(world, monke
         lambda descriptor, _permissions: modes.append(os.fstat(descriptor).st_mode & 0o777),
     )
     world.follow(1)
-    assert modes == [0o600]
+    assert modes == [0o600, 0o600]  # also the copy of the file that was found
 
 
 def test_a_record_that_cannot_be_written_stops_nothing(world, file):
@@ -515,3 +524,58 @@ def test_a_reset_is_reported(world):
     world.at(11, lambda: world.events.append(reset))
     world.follow(60)
     assert world.reports == [(0, 1, ""), (11, 1, "")]
+
+
+def test_a_burst_of_known_events_examines_no_file(world, monkeypatch):
+    monkeypatch.setattr(FollowedFile, "_examine", examine := Mock(return_value=False))
+    world.at(1, lambda: [world.put(b"burst") for _ in range(200)])
+    world.follow(4, reload=None)
+    assert (world.read_count, examine.call_count) == (2, 0)
+
+
+@pytest.mark.parametrize("first_text", ["old", "new"])
+def test_a_file_that_was_found_is_kept_once(world, file, first_text, capsys):
+    file.write_text(first_text)
+    for value in (b"new", b"second", b"third"):
+        world.put(value)
+        world.follow(10)
+    (copy,) = Path.cwd().glob(".file.original*")
+    assert (copy.read_text(), mode(copy), file.read_text()) == (first_text, 0o640, "third")
+    assert capsys.readouterr().err.count(f"keeps a copy as {copy}\n") == 1
+
+
+def test_an_earlier_copy_is_not_replaced(world, file):
+    Path(".file.original").write_text("earlier")
+    world.follow(1)
+    assert [Path(f".file.original{end}").read_text() for end in ("", ".2")] == ["earlier", "old"]
+
+
+def test_a_new_script_is_executable_and_gets_no_copy(world, file):
+    file.unlink()
+    file.with_name("usual").touch(0o777)
+    for value in (b"#!/bin/sh", b"second"):
+        world.put(value)
+        world.follow(10)
+    assert (mode(file), [*Path().glob(".file.original*")]) == (mode(file.with_name("usual")), [])
+
+
+@pytest.mark.parametrize("trouble", ["none", "refused", "no quorum"])
+@pytest.mark.parametrize("earlier", [None, b"old", b"first"])
+def test_a_service_is_ready_with_a_whole_revision_and_before_the_reload(
+    world, monkeypatch, trouble, earlier
+):
+    if earlier:
+        world.put(earlier)
+        world.follow(10, reload=None)
+    world.put(b"newest")
+    world.error = Unavailable(trouble) if trouble == "no quorum" else None
+    sent = []
+    monkeypatch.setenv("NOTIFY_SOCKET", "@systemd")
+    monkeypatch.setattr(
+        "raftpi.system.systemd.send_datagram",
+        lambda *message: sent.append((*message, len(world.reload_times_s))),
+    )
+    check = "false" if trouble == "refused" else None
+    world.follow(10, check, reload='echo "$NOTIFY_SOCKET" > loaded', is_service=True)
+    assert sent == [("@systemd", "READY=1", 0)] * bool(earlier or trouble == "none")
+    assert trouble != "none" or loaded() == "\n"

@@ -116,7 +116,7 @@ def site(tmp_path, monkeypatch):
     monkeypatch.setattr(
         FollowedDirectory, "_reload_failure", lambda *_: site.reloads.append(site.files())
     )
-    monkeypatch.setattr(followed_loop, "failure_of", lambda *_: "")
+    monkeypatch.setattr(followed_loop, "failure_of", lambda *_, **__: "")
     with closing(Site(tmp_path / "site")) as site:
         site.reloads = []
         site.start()
@@ -156,6 +156,7 @@ def test_the_revision_is_finished_or_not_begun_after_a_crash_at_any_step(
         # The note for the reload may have reached the disk before the record of its revision.
         assert site.reloads in ([NEW], [OLD, NEW]) or (was_reloaded and not site.reloads), tree
         assert not (site.path / "d").exists()
+        assert not [*site.path.rglob(f"{HIDDEN}.*")]
     assert mixed_count >= 5
 
 
