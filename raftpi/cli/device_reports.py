@@ -63,6 +63,11 @@ class StoredReport(NamedTuple):
         """The host name of the device."""
         return self.key.removeprefix(DEVICES_PREFIX).partition(b"/")[0]
 
+    @property
+    def path(self) -> bytes:
+        """The followed file or directory on that device."""
+        return self.key.removeprefix(DEVICES_PREFIX + self.host)
+
 
 def report_key(host: str, path: "os.PathLike[str]") -> bytes:
     """Return the key for the report on a followed file or directory. `path` is absolute."""

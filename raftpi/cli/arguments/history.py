@@ -17,7 +17,8 @@ Deleted keys come back, and keys that were created since are deleted. With
 
 A revert is one transaction of at most 500 keys. It changes nothing if the
 history does not reach back far enough, or if a key that would change has a
-TTL, may have had a TTL at that revision, or is below one-board/.
+TTL, may have had a TTL at that revision, or is one of raftpi's own
+records, below one-board/, raftpi/devices/ or raftpi/imports/.
 
 A revert is a change too, so a second `raftpi revert KEY` undoes the first."""
 FORGET = """\

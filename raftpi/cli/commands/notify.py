@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from raftpi.cli.connection import SURVEY_TIMEOUT_S, open_client, survey
+from raftpi.cli.device_problems import device_problems
 from raftpi.cli.output import print_line, print_note
 from raftpi.client.find_cluster import ClusterEndpoints, from_config
 from raftpi.client.tools.comparison import compare_replicas
@@ -66,7 +67,7 @@ def notify(arguments: Namespace) -> int:
             config,
             settings,
             lambda: survey(cluster(), None),
-            partial(_entry_problems, cluster, config, entries_path),
+            partial(_stored_problems, cluster, config, entries_path),
             unit_problems=partial(_unit_problems, config, entries_path) if is_board else list,
             entries_report=partial(_entries_report, entries_path),
         )
@@ -91,16 +92,20 @@ def _load(path: str, is_board: bool) -> tuple[Config, str]:
         return load_config(str(LAST_VALID)), str(LAST_VALID)
 
 
-def _entry_problems(
+def _stored_problems(
     find: Callable[[], ClusterEndpoints], config: Config, path: Path
 ) -> list[Problem]:
-    if not path.exists():
-        return []
-    from raftpi.one_board.report.problems import entry_problems
-
+    """Return the problems of services, jobs and followed files, which the keys show."""
     cluster = find()
+    problems = []
     with open_client(cluster.endpoints, SURVEY_TIMEOUT_S, cluster.key) as client:
-        return entry_problems(client, config, path)
+        if path.exists():
+            from raftpi.one_board.report.problems import entry_problems
+
+            problems += entry_problems(client, config, path)
+        with suppress(RaftpiError):  # other problems say why the cluster does not answer
+            problems += device_problems(client)
+    return problems
 
 
 def _unit_problems(config: Config, path: Path) -> list[Problem]:

@@ -12,6 +12,7 @@ from raftpi.cli.key_import.writer import ExpiringKeys
 from raftpi.cli.node_read import read_keys
 from raftpi.cli.output import shown
 from raftpi.command import Delete, Put
+from raftpi.coordination import KeyChange
 from raftpi.errors import PermissionDenied, Refused
 from raftpi.formats.fixed_texts import DATA_LIMIT
 from raftpi.text import common_prefix
@@ -64,6 +65,32 @@ def find_changes(
     )
 
 
+def existing_keys(target: TargetCluster, keys: Collection[bytes]) -> set[bytes]:
+    """Return those of the keys that the cluster has."""
+    found = _ExistingKeys(keys)
+    if keys:
+        _read(target, found, keys)
+    return found.keys
+
+
+class _ExistingKeys:
+    """A `KeySink` that keeps only the wanted keys, without their values."""
+
+    def __init__(self, wanted: Collection[bytes]) -> None:
+        self.keys: set[bytes] = set()
+        self.prefix = b""
+        self._wanted = wanted
+
+    def clear(self) -> None:
+        self.keys = {key for key in self.keys if not key.startswith(self.prefix)}
+
+    def take(self, change: KeyChange) -> None:
+        if change.value is None:
+            self.keys.discard(change.key)
+        elif change.key in self._wanted:
+            self.keys.add(change.key)
+
+
 def _is_kept(
     client: "Client",
     wanted: WantedKeys,
@@ -86,7 +113,9 @@ def _is_kept(
     return is_untouched or is_from_this_file or times.is_kept_by(client.ttl(keys[0]), left_ms)
 
 
-def _read(target: TargetCluster, found: FoundKeys, names: Collection[bytes]) -> None:
+def _read(
+    target: TargetCluster, found: FoundKeys | _ExistingKeys, names: Collection[bytes]
+) -> None:
     """Give `found` at least those keys of the cluster that begin with one of the names."""
     statuses = target.statuses
 

@@ -1,6 +1,6 @@
 """Transactions of the largest size, and one part more; the shortest time to live."""
 
-from raftpi.cli.key_import.transaction import MAX_KEY_COUNT
+from raftpi.cli.key_import.push.transaction import MAX_KEY_COUNT
 from raftpi.command import Put, Stamp
 from raftpi.coordination import (
     FEATURE_LEVEL,
@@ -21,7 +21,7 @@ SHORTEST_S = {
 }
 TABLE = {
     "transaction": f"{TRANSACTION_COUNT:,} conditions and operations; as large as one value",
-    # It is tried in tests/integration/cluster/test_import.py.
+    # It is tried in tests/integration/cluster/imports/test_import.py.
     "import of a directory": f"{MAX_KEY_COUNT} keys that differ; as large as one value",
     "time to live": "; ".join(f"{ttl_s:g} s with `{name}`" for name, ttl_s in SHORTEST_S.items())
     + f"; At most {TTL_LIMIT_MS // 86_400_000} days",

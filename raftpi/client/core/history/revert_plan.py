@@ -15,11 +15,11 @@ _USE_BACKUP = "To take the values from a backup, use `raftpi restore --prefix`"
 
 
 def refuse_reserved(keys: Sequence[bytes]) -> None:
-    """Raise Refused for keys of services and jobs: an old value would end a stop, or run a job."""
+    """Raise Refused for raftpi's own records, whose old values are no longer true."""
     if reserved := [key for key in keys if key.startswith(RECORD_PREFIXES)]:
         raise Refused(
-            f"the keys of services and jobs are never reverted: {named_keys(reserved)}. "
-            "Use `raftpi one-board` for them"
+            f"raftpi's own records are never reverted: {named_keys(reserved)}. "
+            "To stop or start a service, use `raftpi one-board`"
         )
 
 

@@ -1,11 +1,8 @@
-"""Makes all changes of `raftpi import DIR` in one transaction, and says how to undo it."""
-
-import os
+"""Makes all changes of `raftpi import DIR` in one transaction."""
 
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes
-from raftpi.cli.output import print_note, shown
-from raftpi.cli.shell_word import shell_word
+from raftpi.cli.output import shown
 from raftpi.command import Delete, Put
 from raftpi.coordination import (
     TRANSACTION_COUNT,
@@ -14,7 +11,7 @@ from raftpi.coordination import (
     RevisionIs,
     Transaction,
 )
-from raftpi.errors import RaftpiError, Refused, Timeout
+from raftpi.errors import Refused, Timeout
 from raftpi.formats.units import shown_bytes
 
 # Each key needs a condition and an operation.
@@ -31,7 +28,7 @@ def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
     Raises Refused if it would have too many keys, or more than `limit_bytes`.
     """
     if changes.count > MAX_KEY_COUNT:
-        raise _too_large(f"{changes.count} keys differ", f"{MAX_KEY_COUNT} keys")
+        raise too_many_keys(changes.count)
     values = changes.wanted.values
     keys = (*changes.lasting, *changes.deleted)
     # Each key is also in its condition.
@@ -43,6 +40,11 @@ def transaction_of(changes: Changes, limit_bytes: int) -> Transaction:
         conditions=tuple(RevisionIs(key, changes.found.revision(key)) for key in keys),
         operations=(*puts, *(Delete(key) for key in changes.deleted)),
     )
+
+
+def too_many_keys(count: int) -> Refused:
+    """Return the refusal for more keys than one transaction holds."""
+    return _too_large(f"{count} keys differ", f"{MAX_KEY_COUNT} keys")
 
 
 def _too_large(size: str, limit: str) -> Refused:
@@ -68,26 +70,3 @@ def commit(target: TargetCluster, transaction: Transaction) -> int:
         )
     assert isinstance(result, Changed)
     return result.revision
-
-
-def revert_command(target: TargetCluster, prefix: bytes, revision: int) -> str | None:
-    """Return the command that undoes the import of this revision, or None and say why not."""
-    try:
-        target.client.revert(prefix, to=revision - 1, prefix=True, dry_run=True)
-    except RaftpiError as error:  # the import is done, and must not seem to have failed
-        print_note(f"the import is done, but cannot be undone now. `revert` would say: {error}")
-        return None
-    arguments = target.arguments
-    options = ["--prefix", "--to", str(revision - 1)]
-    # Without them, the command might go to another cluster.
-    for name, value in (
-        ("--endpoints", arguments.endpoints),
-        ("--config", arguments.config),
-        ("--dir", arguments.dir),
-        ("--key", arguments.key_file),
-    ):
-        if value:
-            options += [name, value]
-    name = os.fsdecode(prefix)
-    words = [*options, "--", name] if name.startswith("-") else [name, *options]
-    return " ".join(["raftpi revert", *map(shell_word, words)])

@@ -1,7 +1,6 @@
 """`import`, `export` and `restore --prefix` with a real node: directories, previews and TTLs."""
 
 import json
-import os
 import shlex
 import subprocess
 import sys
@@ -10,16 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from raftpi.cli.commands import import_keys
-from raftpi.cli.key_import.transaction import commit
+from raftpi.cli.key_import.push import flow
+from raftpi.cli.key_import.push.transaction import commit
 from raftpi.cli.main import main
 from raftpi.client import Client, Put
-from raftpi.local_cluster.cluster import LocalCluster
-from tests.integration.cluster.waiting import wait_until_whole
+from tests.integration.cluster.imports.keys import NOTHING, values, write
 from tests.support.waiting import wait_until
 
 DAY_S = 86_400
-NOTHING = "nothing to do: all keys are there already\n"
 FILES = {
     b"with space.conf": b"a = 1\r\nb = 2\r\n",
     "küche/é.txt".encode(): "süß".encode(),
@@ -28,47 +25,6 @@ FILES = {
     b"empty": b"",
     b"deep/er/photo.jpg": bytes(range(256)),
 }
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    made = LocalCluster.create(tmp_path_factory.mktemp("import") / "my cluster", nodes=1)
-    try:
-        made.start()
-        wait_until_whole(made)
-        yield made
-    finally:
-        made.kill(1)
-
-
-@pytest.fixture
-def client(cluster):
-    with Client(cluster.endpoints(), timeout_s=30) as opened:
-        opened.delete_prefix("", allow_empty=True)
-        yield opened
-
-
-@pytest.fixture
-def run(cluster, client, capsys, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-
-    def call(line):
-        capsys.readouterr()
-        code = main([*shlex.split(line), "--dir", str(cluster.directory), "--timeout", "30"])
-        return code, *capsys.readouterr()
-
-    return call
-
-
-def write(files, directory="site"):
-    for name, data in files.items():
-        path = Path(directory, os.fsdecode(name))
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(data)
-
-
-def values(client, prefix=b""):
-    return {entry.key.removeprefix(prefix): entry.value for entry in client.list(prefix)}
 
 
 def sharing(client):
@@ -80,11 +36,11 @@ def sharing(client):
 
 
 def test_files_become_keys_in_one_transaction(run, client):
-    write({**FILES, b".git/config": b"x", b"deep/.swp": b"x"})
+    write({**FILES, b".hg/hgrc": b"x", b"deep/.swp": b"x"})
     Path("site/.link").symlink_to("/nowhere")
     code, out, _ = run("import site --prefix site/ --json")
     assert (code, values(client, b"site/")) == (0, FILES)
-    assert {entry.revision for entry in client.list()} == {json.loads(out)["revision"]}
+    assert {entry.revision for entry in client.list("site/")} == {json.loads(out)["revision"]}
     last_index = client.status()[0].last_index
     assert run("import site/ --prefix site/ --delete") == (0, NOTHING, "")
     assert client.status()[0].last_index == last_index
@@ -101,7 +57,7 @@ def test_only_differences_are_written_and_only_delete_deletes(run, client):
         client.put("site/here", "pi1", lease=lease)
         assert run("import site --prefix site/")[:2] == (0, "2 keys written\n")
         assert (client.get("site/same").revision, client.ttl("site/expiring").ttl_s) == (same, None)
-        code, out, err = run("import site --prefix site/ --delete")
+        code, out, err = run("import site --prefix site/ --delete --force")
         assert (code, out.splitlines()[0]) == (0, "0 keys written, 2 deleted")
         assert "does not bring back keys that had a TTL: 'site/code'\n" in err
         assert "site/here is not deleted, because a program has written it with its lease" in err
@@ -121,7 +77,7 @@ def test_a_write_in_between_stops_the_whole_import(run, client, monkeypatch, key
         client.put(key, "theirs")
         return commit(target, transaction)
 
-    monkeypatch.setattr(import_keys, "commit", commit_too_late)
+    monkeypatch.setattr(flow, "commit", commit_too_late)
     code, _, err = run("import site --prefix site/ --delete")
     assert (code, f"somebody has changed {key} " in err, values(client)) == (1, True, expected)
 
@@ -133,7 +89,7 @@ def test_a_write_in_between_stops_the_whole_import(run, client, monkeypatch, key
         ("", "site --prefix site", 2, "needs a prefix that ends with /"),
         ("", "site --prefix site/ --object", 2, "--object is for a file"),
         ("", "'' --prefix site/", 2, "FILE must not be empty"),
-        ("", "site/a --prefix site/", 2, "--prefix and --delete need a directory"),
+        ("", "site/a --prefix site/", 2, "--delete and --force need a directory"),
         ("", "none --prefix site/", 2, "the directory none does not exist"),
         ("mkdir site/b; mv site/a site/.a", "site --prefix site/", 2, "site has no files"),
         ("ln -s a site/b", "site --prefix site/", 2, "site/b is a symbolic link"),
