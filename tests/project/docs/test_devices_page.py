@@ -21,7 +21,7 @@ def test_the_examples_print_what_the_page_shows(tmp_path_factory, monkeypatch):
         for command, shown in COMMAND.findall("".join(blocks("docs/DEVICES.md", "console", "$"))):
             if command.startswith("raftpi revert"):
                 terminal.check(revert, shown)
-            elif "to undo" in shown:
+            elif "to undo this" in shown:
                 exit_code, output = terminal.run(command)
                 assert comparable(output) == comparable(shown)
                 assert exit_code == (6 if "not applied" in shown else 0)

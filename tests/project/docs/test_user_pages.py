@@ -41,6 +41,7 @@ SHIPPED = ("raftpi", "ansible", "installer", "systemd", "deploy", "examples")
 READERS_FILES = {"inventory.yml", "inventory.draft.yml", "prometheus.yml", "alerts.yml", "own.yml"}
 READERS_PATHS = {
     "/etc/msmtprc",
+    "/etc/nginx/conf.d",
     "/etc/dnsmasq.d/lan.conf",
     "/etc/mosquitto/conf.d/lan.conf",
     "/etc/systemd/system/mosquitto.service.d/recorder.conf",

@@ -61,6 +61,7 @@ def restore(cluster, run, backup):
         cluster.end(node_id)
     assert run("anna", f"restore {backup} --force --config pi1/raftpi.toml")[0] == 0
     cluster.start([1])
+    wait_until(lambda: run("anna", "list site/")[0] == 0, "pi1 leads", timeout_s=LIMIT_S)
     for node_id in (2, 3):
         assert run("anna", f"rejoin --force --config pi{node_id}/raftpi.toml")[0] == 0
         cluster.start([node_id])
