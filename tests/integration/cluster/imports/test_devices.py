@@ -4,6 +4,7 @@ import json
 import random
 import re
 import shlex
+import shutil
 import subprocess
 from contextlib import ExitStack
 from pathlib import Path
@@ -63,8 +64,9 @@ def restore(cluster, run, backup):
     cluster.start([1])
     wait_until(lambda: run("anna", "list site/")[0] == 0, "pi1 leads", timeout_s=LIMIT_S)
     for node_id in (2, 3):
-        assert run("anna", f"rejoin --force --config pi{node_id}/raftpi.toml")[0] == 0
+        shutil.rmtree(cluster.home(node_id) / "data")
         cluster.start([node_id])
+        assert run("anna", f"rejoin --config pi{node_id}/raftpi.toml")[0] == 0
 
 
 @pytest.mark.soak
