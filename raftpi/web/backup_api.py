@@ -15,9 +15,10 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 import raftpi
-from raftpi.errors import Unavailable
+from raftpi.errors import Timeout, Unavailable
 from raftpi.web.endpoint import ANY, ApiOperation, Problem, gateway_of, require_admin
 from raftpi.web.large_bodies import SMALL_BYTES
+from raftpi.web.outages import NO_ANSWER
 from raftpi.web.watches import while_connected
 
 MEDIA_TYPE = "application/jsonl"
@@ -45,7 +46,7 @@ class BackupStream(Response):
         self._config_path, self._lock = config_path, lock
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Send the backup. Raises Unavailable if the cluster does not answer."""
+        """Send the backup. Raises Unavailable or Problem if it cannot begin."""
         if self._lock.locked():
             raise Unavailable("another backup is being made by this gateway")
         async with self._lock:
@@ -72,7 +73,9 @@ class BackupStream(Response):
         part = await process.stdout.read(SMALL_BYTES)
         if not part:
             reason = (await process.stderr.read()).decode(errors="replace").strip()
-            raise Unavailable(reason.rpartition("raftpi: ")[2] or "the backup has failed")
+            detail = reason.rpartition("raftpi: ")[2] or "the backup has failed"
+            is_outage = await process.wait() in (Timeout.exit_code, Unavailable.exit_code)
+            raise Problem(503, detail, "failed", summary=NO_ANSWER if is_outage else "")
         await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
         while part:
             await send({"type": "http.response.body", "body": part, "more_body": True})
