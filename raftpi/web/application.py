@@ -21,11 +21,13 @@ from raftpi.web import (
 from raftpi.web.dashboard_files import dashboard_routes
 from raftpi.web.endpoint import (
     ANY,
+    BOOLEAN,
     CALL_COUNT,
     ERROR_HANDLERS,
     ApiOperation,
     JsonResponse,
     description,
+    flag_in_query,
     gateway_of,
     is_admin,
     is_limited,
@@ -34,6 +36,7 @@ from raftpi.web.endpoint import (
 )
 from raftpi.web.gateway import EventStream, EventSubscribers, Gateway
 from raftpi.web.large_bodies import DOWNLOADS_BYTES, ByteBudget
+from raftpi.web.live_data import ALL
 from raftpi.web.token_revisions import TokenRevisions
 from raftpi.web.watches import SharedWatches
 
@@ -75,14 +78,24 @@ async def events(request: Request) -> Response:
         }
     permissions = json.dumps(can, separators=(",", ":"))
     prefix = kv_api.name_in_query(request, "prefix")
+    # The history needs the right to write, which a token with the role "read" lacks everywhere.
+    writable = ALL if is_admin(request) else tuple(rights.write if rights else ())
+    history = writable if flag_in_query(request, "changes") else ()
     await gateway_of(request).feed.refresh()
-    return EventStream(request.app.state.subscribers, permissions, rights, prefix)
+    return EventStream(request.app.state.subscribers, permissions, rights, prefix, history)
 
 
 async def openapi(request: Request) -> Response:
     """Return the OpenAPI description."""
     return JsonResponse(description(ENDPOINTS, gateway_of(request).config.cluster.key_bytes))
 
+
+_CHANGES = {
+    "in": "query",
+    "name": "changes",
+    "schema": BOOLEAN,
+    "description": "for the dashboard: also the last changes of the keys that the user may write",
+}
 
 ENDPOINTS = (
     *cluster_api.ENDPOINTS,
@@ -97,7 +110,7 @@ ENDPOINTS = (
         handler=events,
         allows_limited=True,
         summary="Live events of the cluster, as server-sent events",
-        parameters=(kv_api.PREFIX,),
+        parameters=(kv_api.PREFIX, _CHANGES),
         errors=(400,),
         response=ANY,
         media_type=EventStream.media_type,

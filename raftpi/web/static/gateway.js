@@ -8,6 +8,7 @@ const SILENCE_MS = 2500; // the gateway sends an event at least once a second
 const CHECK_INTERVAL_MS = 250;
 const REQUEST_TIMEOUT_MS = 15_000;
 const KEPT_COUNT = 120; // of each kind of event
+const TABLES = ['keys', 'locks', 'deletions', 'changes'];
 const PROXY_REFUSAL = { detail: 'A proxy in front of the gateway asks for its password.' };
 
 /** What the gateway has sent. Every element of the page is drawn from this object alone. */
@@ -15,6 +16,9 @@ export const state = {
   cluster: null, happenings: [], terms: [], samples: [], drill: null, isDisconnected: false, receivedAt: 0,
   isResuming: false, // disconnected only because the page was hidden
   keys: null, locks: null, // tables: `{rows, more, stale, prefix}`, with the rows by their id
+  deletions: null, changes: null, // the same for the last change of each key, while `wantsChanges`
+  wantsChanges: false,
+  record_prefixes: [], // of the keys that are never put back
   keyPrefix: '', // of the keys that the user wants to see, as in a URL
   services: { count: 0, cards: [], notes: [], events: [] }, // as in raftpi/web/live_services.py
   refusal: '', // why the gateway sends no events to this page, if it says so
@@ -28,6 +32,9 @@ export function whyNotCurrent(table) {
   if (!state.cluster.quorum.has) return 'The cluster has no quorum: too few of its nodes can reach each other.';
   return table?.stale ?? '';
 }
+
+/** Whether a table of `state` may still get rows that the filter asks for. */
+export const isSearching = (table) => !table || table.more || !state.keyPrefix.startsWith(table.prefix);
 
 const elements = new Set();
 let pendingFrame = 0;
@@ -70,7 +77,7 @@ async function exchange(path, options, read) {
   if (response.ok) return read(response).catch(noAnswer);
   // The error page of a proxy does not say what has become of the request, unless it asks for a password.
   const problem = await response.json().catch(() => (response.status === 401 ? PROXY_REFUSAL : noAnswer()));
-  throw { detail: problem.title, outcome: response.status < 500 ? 'failed' : 'unknown', ...problem };
+  throw { outcome: response.status < 500 ? 'failed' : 'unknown', ...problem, detail: problem.summary ?? problem.detail ?? problem.title };
 }
 
 /** Send a request with a text, bytes or an object as its body, and return the answer's JSON. Throws as `exchange` does. */
@@ -81,7 +88,7 @@ export const request = (method, path, body) => exchange(path, {
 /** Return the whole file at `path` as a `Blob`. Throws as `exchange` does. */
 export const fetchFile = (path) => exchange(path, { method: 'GET' }, (response) => response.blob());
 
-let stream = null; // the newest stream of events: `{prefix, openedAt, close}`
+let stream = null; // the newest stream of events: `{prefix, hasChanges, openedAt, close}`
 let replacedStream = null;
 
 const append = (name) => (item) => { state[name] = [...state[name], item].slice(-KEPT_COUNT); };
@@ -90,6 +97,9 @@ const append = (name) => (item) => { state[name] = [...state[name], item].slice(
 const update = (name) => ({ reset, rows, deleted = [], dropped = [], more, stale }) => {
   const table = reset ? new Map() : state[name].rows;
   const changedAt = reset ? -Infinity : performance.now();
+  // A deleted row stays for a moment, but not beside its successor.
+  const names = new Set(rows.map((row) => row.name));
+  for (const [id, row] of table) if (row.isDeleted && names.has(row.name)) table.delete(id);
   for (const row of rows) table.set(row.id, { ...row, changedAt, isNew: !table.has(row.id) });
   for (const id of deleted) Object.assign(table.get(id), { changedAt, isDeleted: true });
   for (const id of dropped) table.delete(id);
@@ -104,8 +114,7 @@ const eventHandlers = {
   happening: append('happenings'),
   term: append('terms'),
   sample: append('samples'),
-  keys: update('keys'),
-  locks: update('locks'),
+  ...Object.fromEntries(TABLES.map((name) => [name, update(name)])),
   services: (services) => Object.assign(state, { services }),
 };
 
@@ -117,9 +126,11 @@ function closeReplacedStream() {
 /** Open a new stream. The one before stays until then, for a gateway without any stream forgets what it has observed. */
 function connect() {
   replacedStream = stream;
-  const opened = { prefix: state.keyPrefix, openedAt: performance.now() };
+  const opened = { prefix: state.keyPrefix, hasChanges: state.wantsChanges, openedAt: performance.now() };
   stream = opened;
-  opened.close = subscribe(`/v1/events${opened.prefix && `?prefix=${opened.prefix}`}`, (type, data) => {
+  if (!opened.hasChanges) Object.assign(state, { deletions: null, changes: null });
+  const query = [opened.prefix && `prefix=${opened.prefix}`, opened.hasChanges && 'changes=true'].filter(Boolean).join('&');
+  opened.close = subscribe(`/v1/events${query && `?${query}`}`, (type, data) => {
     if (stream !== opened) return;
     closeReplacedStream();
     eventHandlers[type]?.(data);
@@ -136,12 +147,12 @@ function disconnect() {
 /** Mark all that the page shows as old. A table stays so until the gateway has sent it anew, which needs a quorum. */
 function showDisconnected(details) {
   Object.assign(state, { isDisconnected: true, isResuming: false }, details);
-  for (const name of ['keys', 'locks']) state[name] &&= { ...state[name], stale: 'The gateway is reading them again.' };
+  for (const name of TABLES) state[name] &&= { ...state[name], stale: 'The gateway is reading them again.' };
   redraw();
 }
 
 /** Whether the stream lacks keys that the user wants to see. */
-const needsOtherKeys = () => state.keyPrefix !== stream.prefix && (state.keys?.more || !state.keyPrefix.startsWith(stream.prefix));
+const needsOtherKeys = () => state.keyPrefix !== stream.prefix && (TABLES.some((name) => state[name]?.more) || !state.keyPrefix.startsWith(stream.prefix));
 
 /** Connect at the start, for other keys, and whenever the gateway has sent nothing for `SILENCE_MS`. */
 function keepConnected() {
@@ -156,7 +167,9 @@ function keepConnected() {
     disconnect();
     connect();
   } else if (!state.isDisconnected && !replacedStream && needsOtherKeys()) {
-    Object.assign(state, { keys: null, locks: null });
+    for (const name of TABLES) state[name] = null;
+    connect();
+  } else if (!state.isDisconnected && !replacedStream && state.wantsChanges !== stream.hasChanges) {
     connect();
   }
 }

@@ -61,6 +61,37 @@ export function valueView(text) {
   return text ? html`${mark(start)}${middle}${mark(end)}` : html`<i>empty</i>`;
 }
 
+const SHORT_LENGTH = 100;
+const SHORT_LINE_COUNT = 3;
+const CONTEXT_LENGTH = 20; // before and after a difference
+
+function firstDifference(a, b) {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  return at;
+}
+
+/** Return a short text whole. Of a long text, return where it first differs from each of `others`, or else its beginning. */
+function excerpt(text, others) {
+  const beginning = text.slice(0, SHORT_LENGTH).split('\n', SHORT_LINE_COUNT).join('\n');
+  if (beginning.length >= text.trimEnd().length && text.length <= SHORT_LENGTH) return text;
+  const places = others.filter((other) => other !== text).map((other) => firstDifference(text, other)).sort((a, b) => a - b);
+  if (!places.length) return `${beginning}…`;
+  let shown = '';
+  let end = 0;
+  for (const at of places) {
+    const start = Math.max(end, at - CONTEXT_LENGTH, text.slice(0, Math.min(at, text.length - 1)).lastIndexOf('\n') + 1);
+    const lineEnd = text.indexOf('\n', at + 1);
+    const next = Math.min(at + CONTEXT_LENGTH, lineEnd < 0 ? text.length : lineEnd);
+    shown += (start > end ? '…' : '') + text.slice(start, next);
+    end = next;
+  }
+  return end < text.length ? `${shown}…` : shown;
+}
+
+/** A value in a few lines, which tell it from `others`. A cut may leave half of a character, which is dropped. */
+export const excerptView = (text, others) => valueView(excerpt(text, others).replace(/\p{Surrogate}/gu, ''));
+
 /** A name that wraps after its slashes, and shows the spaces at its ends. */
 export const nameView = (name) => html`<span class="name">${withVisibleEnds(name).split(/(?<=\/)/).map((part) => html`<span>${part}</span>`)}</span>`;
 

@@ -10,12 +10,13 @@ from playwright.sync_api import Browser, expect
 from raftpi.client import Client
 from raftpi.local_cluster import processes
 from raftpi.local_cluster.cluster import LocalCluster
+from raftpi.web.tokens import add_token
 from tests import ROOT
 from tests.integration.browser.chromium import headless_chromium
 from tests.integration.browser.dashboard import Dashboard
 from tests.integration.browser.editor import Editor
 from tests.integration.browser.gateways import start_gateways
-from tests.integration.browser.token_gateway import Site, token_gateway
+from tests.integration.browser.token_gateway import Site, log_in, token_gateway
 from tests.integration.browser.visit import TIMEOUT_MS, Visit
 
 DESKTOP = {"width": 1280, "height": 800}
@@ -107,6 +108,23 @@ def open_editor(
     for visit in visits:
         visit.page.goto("about:blank")  # so that no further request fails
         visit.ignore("Failed to load resource")
+
+
+@pytest.fixture
+def logged_in(chromium: Browser, site: Site) -> Iterator[Callable[..., tuple[Editor, Dashboard]]]:
+    """Yield a function that opens the page for a user who may write `home/`."""
+    visits: list[Visit] = []
+
+    def open_as(name: str, **options: object) -> tuple[Editor, Dashboard]:
+        visits.append(Visit(chromium, site.url, **options))
+        log_in(visits[-1], add_token(site.tokens, name, "limited", read=["*"], write=["home/"]))
+        return Editor(visits[-1].page), Dashboard(visits[-1])
+
+    yield open_as
+    for visit in visits:
+        visit.close()
+        visit.ignore("Failed to load resource")
+        assert visit.errors == []
 
 
 @pytest.fixture

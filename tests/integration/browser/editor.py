@@ -2,9 +2,10 @@
 
 import re
 
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import Locator, Page, Route, expect
 
 WRITES = re.compile(r"/v1/kv/.*\?revision=")
+HISTORY = re.compile("/v1/history/")
 READS = re.compile("/client/read/")
 NO_QUORUM = {"status": 503, "json": {"detail": "no quorum", "outcome": "failed"}}
 PHONE = {"viewport": {"width": 320, "height": 568}, "has_touch": True, "is_mobile": True}
@@ -19,7 +20,9 @@ class Editor:
         self.names = self.keys.get_by_role("rowheader")
         self.filter = page.get_by_role("searchbox")
         self.dialog = page.get_by_role("dialog")
-        self.changes = self.keys.get_by_role("list", name="Recent changes").get_by_role("listitem")
+        self.recent = self.keys.locator("raft-recent-changes")
+        self.changes = self.recent.get_by_role("listitem")
+        self.hint = page.locator(".hint")
         self.author = self.dialog.locator(".author")
         self.earlier = self.dialog.get_by_role("list", name="Earlier values")
         self.present = self.dialog.locator("figure")
@@ -34,6 +37,36 @@ class Editor:
         """Open a key, and return `field`."""
         self.button(key).click()
         return self.field
+
+    def open_changes(self) -> None:
+        """Open the list of recent changes."""
+        self.keys.get_by_text("Recent changes").click()
+
+    def change(self, key: str) -> Locator:
+        """Return the row of a key in that list."""
+        name = self.page.locator("b", has_text=re.compile(f"^{re.escape(key)}$"))
+        return self.changes.filter(has=name)
+
+    def put_back(self, key: str) -> None:
+        """Press "Put back" in that row."""
+        self.change(key).get_by_role("button", name="Put back").click()
+
+    def delete(self, key: str) -> None:
+        """Delete a key in the dialog."""
+        self.open(key)
+        self.press("Delete")
+        self.press("Yes, delete")
+        self.expect_result("committed", "Deleted")
+
+    def lose_next_answer(self) -> None:
+        """Let the next write arrive, but neither its answer nor reads, until `unroute(READS)`."""
+
+        def lose(route: Route) -> None:
+            self.page.route(READS, lambda read: read.abort())
+            route.fetch()
+            route.fulfill(status=502, body="<h1>Bad Gateway</h1>")
+
+        self.page.route(WRITES, lose, times=1)
 
     def press(self, button: str) -> None:
         """Click on a button of the dialog."""

@@ -1,5 +1,7 @@
 """The table of keys as an editor: exact values, rights, two users, and faults during a save."""
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
@@ -7,9 +9,10 @@ from raftpi.web.live_data import ROW_COUNT
 from raftpi.web.tokens import add_token
 from tests.integration.browser.accessibility import accessibility_problems
 from tests.integration.browser.dashboard import Dashboard
-from tests.integration.browser.editor import PHONE, WRITES, Editor
+from tests.integration.browser.editor import PHONE, READS, WRITES, Editor
 from tests.integration.browser.token_gateway import log_in
 from tests.integration.browser.visit import Visit
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
@@ -174,21 +177,35 @@ def test_the_filter_finds_and_follows_keys_that_were_not_loaded(open_editor, cli
     expect(editor.names).to_have_count(ROW_COUNT)
 
 
-def test_a_save_whose_answer_is_lost_is_unknown_and_can_be_repeated(open_editor, client):
-    def lose_answer(route):
-        route.fetch()
-        route.fulfill(status=502, body="<h1>Bad Gateway</h1>")
-
+def test_a_save_whose_answer_is_lost_is_unknown_until_the_key_is_read(open_editor, client):
     client.put("mode", "eco")
     editor = open_editor()
-    editor.page.route(WRITES, lose_answer, times=1)
     editor.open("mode").fill("off")
+    editor.lose_next_answer()
     editor.press("Save")
     editor.expect_result("unknown", "may or may not have been saved")
     written = client.get("mode")
-    editor.press("Save")
+    editor.page.unroute(READS)
     editor.expect_result("committed", "Saved")
     assert client.get("mode") == written
+
+
+@pytest.mark.parametrize("is_seen", soak_except([False], [False, True]))
+def test_an_unknown_save_that_has_arrived_is_no_conflict(open_editor, client, is_seen):
+    client.put("mode", "eco")
+    editor = open_editor()
+    if not is_seen:  # only the next save reads the key again
+        editor.page.route(re.compile("wait="), lambda route: None)
+    editor.open("mode").fill("off")
+    editor.lose_next_answer()
+    editor.press("Save")
+    editor.expect_result("unknown", "may or may not have been saved")
+    editor.field.fill("boost")
+    editor.page.unroute(READS)
+    expect(editor.results("unknown")).to_have_count(0 if is_seen else 1)
+    editor.press("Save")
+    editor.expect_result("committed", "Saved")
+    assert client.get("mode").value == b"boost"
 
 
 def test_the_leader_is_killed_during_a_save(open_editor, client, cluster):

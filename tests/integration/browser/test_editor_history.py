@@ -6,35 +6,15 @@ import time
 import pytest
 from playwright.sync_api import expect
 
+from raftpi.coordination import RECORD_PREFIXES
 from raftpi.kv.history import DEPTH_COUNT
-from raftpi.web.tokens import add_token
 from tests.integration.browser.accessibility import accessibility_problems
-from tests.integration.browser.dashboard import Dashboard
-from tests.integration.browser.editor import NO_QUORUM, PHONE, READS, WRITES, Editor
-from tests.integration.browser.token_gateway import log_in
-from tests.integration.browser.visit import Visit
+from tests.integration.browser.editor import HISTORY, NO_QUORUM, PHONE, READS, WRITES
+from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
-HISTORY = re.compile("/v1/history/")
 TODAY = r"today at \d\d:\d\d"
-
-
-@pytest.fixture
-def logged_in(chromium, site):
-    """Yield a function that opens the page for a user who may write `home/`."""
-    visits = []
-
-    def open_as(name, **options):
-        visits.append(Visit(chromium, site.url, **options))
-        log_in(visits[-1], add_token(site.tokens, name, "limited", read=["*"], write=["home/"]))
-        return Editor(visits[-1].page), Dashboard(visits[-1])
-
-    yield open_as
-    for visit in visits:
-        visit.close()
-        visit.ignore("Failed to load resource")
-        assert visit.errors == []
 
 
 def press_with_keyboard(dashboard, button):
@@ -46,13 +26,6 @@ def press_with_keyboard(dashboard, button):
 def lose_answer(route):
     route.fetch()
     route.abort()
-
-
-def delete(editor, key):
-    editor.open(key)
-    editor.press("Delete")
-    editor.press("Yes, delete")
-    editor.expect_result("committed", "Deleted")
 
 
 def test_a_user_sees_who_has_changed_a_set_point_and_puts_it_back(site, logged_in, take_screenshot):
@@ -107,37 +80,11 @@ def test_the_keyboard_alone_brings_back_a_value_and_a_deleted_key(site, logged_i
 def test_undo_overwrites_nothing(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()
-    delete(editor, "undone")
+    editor.delete("undone")
     client.put("undone", "theirs")
     editor.page.get_by_role("button", name="Undo", exact=True).click()
     editor.expect_result("failed", "this key exists again")
     assert client.get("undone").value == b"theirs"
-
-
-def test_recent_changes_bring_back_a_deleted_key(site, logged_in):
-    site.client.forget("home/", prefix=True)  # what other tests have left
-    for key, value in {b"home/\xff": b"\xfe\0", "home/<b>": "<i>", "safe/pin": "1234"}.items():
-        site.client.put(key, value)
-        site.client.delete(key)
-    site.client.put("home/guest", "1")
-    site.client.put("home/guest", "2", ttl_s=600)
-    site.client.put("home/light", "on")
-    editor, _ = logged_in("anna", **PHONE)
-    asked = []
-    editor.page.on("request", lambda request: asked.append(request.url))
-    expect(editor.button("home/light")).to_be_visible()
-    assert not [url for url in asked if "/v1/history" in url]
-    editor.keys.get_by_text("Recent changes").tap()
-    expect(editor.changes.locator("b")).to_have_text(["home/<b>", "home/\\xff", "home/light"])
-    expect(editor.changes.first).to_contain_text(re.compile(f"<i>.*Deleted by .* {TODAY}", re.S))
-    assert accessibility_problems(editor.page) == []
-    editor.filter.fill("home/l")
-    expect(editor.changes).to_have_count(1)
-    editor.filter.fill("")
-    editor.changes.filter(has_text="xff").get_by_role("button", name="Put back").tap()
-    expect(editor.changes.get_by_role("button")).to_have_count(1)
-    assert site.client.get(b"home/\xff").value == b"\xfe\0"
-    assert site.client.get("home/<b>") is None
 
 
 def test_a_key_with_a_ttl_or_without_the_right_has_no_history(site, logged_in):
@@ -151,37 +98,45 @@ def test_a_key_with_a_ttl_or_without_the_right_has_no_history(site, logged_in):
     editor.open("outside")
     expect(editor.dialog).to_contain_text("does not expire")
     editor.press("Close")
-    delete(editor, "home/guest")
+    editor.open("home/guest")
+    editor.press("Delete")
+    editor.expect_question("There is no Undo for a key with a TTL")
+    editor.press("Yes, delete")
+    editor.expect_result("committed", "Deleted")
     expect(editor.results("committed").get_by_role("button")).to_have_count(0)
     assert not [url for url in asked if "/v1/history" in url]
 
 
-def test_nothing_puts_back_a_key_of_the_services(open_editor, client):
+@pytest.mark.parametrize("prefix", soak_except([RECORD_PREFIXES[-1]], RECORD_PREFIXES))
+def test_nothing_puts_back_a_record(open_editor, client, prefix):
+    key = f"{prefix.decode()}test"
     for value in ("first", "second"):
-        client.put("one-board/test", value)
+        client.put(key, value)
     editor = open_editor()
-    editor.open("one-board/test")
+    editor.open(key)
     expect(editor.earlier).to_contain_text("first")
     expect(editor.earlier.get_by_role("button")).to_have_count(0)
-    editor.press("Cancel")
-    delete(editor, "one-board/test")
+    editor.press("Delete")
+    editor.expect_question("There is no Undo for this key")
+    editor.press("Yes, delete")
+    editor.expect_result("committed", "Deleted")
     expect(editor.results("committed").get_by_role("button")).to_have_count(0)
-    editor.filter.fill("one-board/")
-    editor.keys.get_by_text("Recent changes").click()
-    expect(editor.changes).to_contain_text(["Deleted"])
+    editor.filter.fill(key)
+    editor.open_changes()
+    expect(editor.recent).to_contain_text(re.compile("Deleted by|No changed key"))
     expect(editor.changes.get_by_role("button")).to_have_count(0)
 
 
 def test_an_unknown_undo_stays_unknown_when_the_next_try_fails(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()
-    delete(editor, "undone")
+    editor.delete("undone")
     editor.page.route(WRITES, lose_answer, times=1)
     editor.page.get_by_role("button", name="Undo", exact=True).click()
     editor.expect_result("unknown", "may or may not")
-    editor.page.route(READS, lambda route: route.fulfill(**NO_QUORUM), times=1)
+    editor.page.route(HISTORY, lambda route: route.fulfill(**NO_QUORUM), times=1)
     again = editor.page.get_by_role("button", name="Try again")
-    with editor.page.expect_response(READS):
+    with editor.page.expect_response(HISTORY):
         again.click()
     expect(again).to_be_enabled()
     expect(editor.results("failed")).to_have_count(0)
@@ -244,30 +199,6 @@ def test_a_forget_is_named_only_while_it_is_the_reason_for_missing_values(open_e
     expect(editor.dialog).to_contain_text("Older changes are not known.")
 
 
-def test_a_deleted_key_that_is_back_with_a_ttl_is_not_offered(open_editor, client):
-    for key in ("visit/back", "visit/gone"):
-        client.put(key, "1")
-        client.delete(key)
-    client.put("visit/back", "2", ttl_s=600)
-    editor = open_editor()
-    editor.filter.fill("visit/")
-    expect(editor.button("visit/back")).to_be_visible()
-    editor.keys.get_by_text("Recent changes").click()
-    expect(editor.changes.locator("b")).to_have_text(["visit/gone"])
-
-
-def test_recent_changes_follow_the_users_own_writes(open_editor, client):
-    client.put("own/key", "1")
-    editor = open_editor()
-    editor.filter.fill("own/")
-    editor.keys.get_by_text("Recent changes").click()
-    expect(editor.changes).to_contain_text(["Created"])
-    delete(editor, "own/key")
-    expect(editor.changes).to_contain_text(["Deleted"])
-    editor.page.get_by_role("button", name="Undo", exact=True).click()
-    expect(editor.changes).to_contain_text(["Created"])
-
-
 def test_an_earlier_value_replaces_typed_text_only_after_a_question(open_editor, client):
     for value in ("20", "21", "22"):
         client.put("typed", value)
@@ -321,6 +252,7 @@ def test_a_double_press_on_an_earlier_value_saves_nothing(open_editor, client, p
         save.click(force=True)
     assert editor.dialog.locator("form").get_attribute("data-editor-state") == "editing"
     editor.page.clock.resume()
+    expect(editor.hint).to_contain_text("too soon")
     expect(editor.field).to_have_value(lines)
     editor.press("Save")
     editor.expect_result("committed", "Saved")
@@ -331,7 +263,36 @@ def test_a_delete_whose_answer_is_lost_can_be_undone(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()
     editor.page.route(WRITES, lose_answer, times=1)
-    delete(editor, "undone")
+    editor.delete("undone")
     editor.page.get_by_role("button", name="Undo", exact=True).click()
     editor.expect_result("committed", "Saved")
     assert client.get("undone").value == b"mine"
+
+
+@pytest.mark.parametrize("is_reopened", soak_except([False], [False, True]))
+def test_an_unknown_delete_that_has_arrived_can_be_undone(open_editor, client, is_reopened):
+    client.put("undone", "mine")
+    editor = open_editor(**PHONE)
+    editor.open("undone")
+    editor.lose_next_answer()
+    editor.press("Delete")
+    editor.press("Yes, delete")
+    editor.expect_result("unknown", "may or may not have been deleted")
+    if is_reopened:
+        editor.press("Close")
+        editor.page.get_by_role("button", name="Open again").tap()
+    editor.page.unroute(READS)
+    editor.expect_result("committed", "Deleted")
+    expect(editor.results("unknown")).to_have_count(0)
+    editor.page.get_by_role("button", name="Undo", exact=True).tap()
+    editor.expect_result("committed", "Saved")
+    assert client.get("undone").value == b"mine"
+
+
+def test_long_earlier_values_show_where_they_differ(open_editor, client):
+    for low, high in ((17, 21), (18, 21), (17, 22), (18, 22)):
+        client.put("long", f"{'# comment' * 20}\nlow: {low}\n{'more' * 30}\nhigh: {high}\n")
+    editor = open_editor(**PHONE)
+    editor.open("long")
+    shown = ["…low: 17…high: 22…", "…low: 18…high: 21…", "…low: 17…high: 21…"]
+    expect(editor.earlier.get_by_role("button")).to_have_text(shown)

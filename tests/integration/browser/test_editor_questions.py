@@ -9,17 +9,22 @@ from tests.integration.browser.gateways import kill_gateway, start_gateways
 
 pytestmark = pytest.mark.slow
 
-# Presses a button as soon as it appears, and again and again for longer than a question waits.
+# Presses a button as soon as it appears, and then ten times a second until it is gone.
 KEEP_PRESSING = """async (label) => {
   const find = () => [...document.querySelectorAll('dialog button')]
     .find((one) => one.textContent === label);
   while (!find()) await new Promise(requestAnimationFrame);
-  for (let count = 0; count < 12; count++) {
-    find()?.dispatchEvent(new PointerEvent('pointerdown', { bubbles: true }));
-    find()?.click();
+  const hints = [];
+  while (find() && hints.length < 100) {
+    find().dispatchEvent(new PointerEvent('pointerdown', { bubbles: true }));
+    find().click();
+    await new Promise(requestAnimationFrame);
+    hints.push(document.querySelector('.hint').textContent);
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
+  return hints;
 }"""
+ASKS_BEFORE_UNLOAD = "!dispatchEvent(new Event('beforeunload', { cancelable: true }))"
 
 
 def values(client):
@@ -73,18 +78,61 @@ def test_a_repeated_or_held_key_answers_no_question(open_editor, client):
 @pytest.mark.parametrize(
     ("button", "answer"), [("Save", "Replace with mine"), ("Delete", "Yes, delete")]
 )
-def test_repeated_taps_answer_no_question(open_editor, client, button, answer):
+def test_an_early_tap_says_so_and_does_not_prolong_the_wait(open_editor, client, button, answer):
     client.put("mode", "eco")
     editor = open_editor(**PHONE)
     editor.open("mode").fill("boost")
     client.put("mode", "off")
     tapped = editor.dialog.get_by_role("button", name=button).bounding_box()
-    editor.page.evaluate(f"(label) => {{ window.pressing = ({KEEP_PRESSING})(label); }}", answer)
     editor.press(button)
-    editor.page.evaluate("pressing")
     box = editor.dialog.get_by_role("button", name=answer).bounding_box()
     assert box["y"] >= tapped["y"] + tapped["height"]
-    assert values(client) == {"mode": "off"}
+    editor.page.keyboard.press("Escape")
+    editor.page.evaluate(f"(label) => {{ window.pressing = ({KEEP_PRESSING})(label); }}", answer)
+    editor.press(button)
+    hints = editor.page.evaluate("pressing")
+    assert (hints[0], hints[-1]) == ("That press came too soon. Press again.", "")
+    expect(editor.dialog).to_be_hidden()
+    assert values(client) == ({"mode": "boost"} if button == "Save" else {})
+
+
+def test_no_slip_empties_a_value_or_drops_typed_text(open_editor, client):
+    client.put("set-point", "21")
+    editor = open_editor(**PHONE)
+    editor.open("set-point")
+    assert not editor.page.evaluate(ASKS_BEFORE_UNLOAD)
+    for key, question in (("Enter", "empty, except for spaces"), ("Backspace", "empty. Save it")):
+        editor.page.keyboard.press(key)
+        editor.press("Save")
+        editor.expect_question(question)
+        expect(editor.present).to_contain_text("21")
+        editor.press("Keep editing")
+    editor.page.once("dialog", lambda question: question.dismiss())
+    with editor.page.expect_event("dialog"):
+        editor.page.evaluate("setTimeout(() => location.reload())")
+    assert values(client) == {"set-point": "21"}
+    editor.press("Save")
+    editor.press("Save an empty value")
+    editor.expect_result("committed", "Saved")
+    assert values(client) == {"set-point": ""}
+    assert not editor.page.evaluate(ASKS_BEFORE_UNLOAD)
+
+
+def test_failures_are_in_view_on_a_low_screen(open_editor, client):
+    for number in range(10):
+        client.put("lines", f"{number}\n" * 30)
+    editor = open_editor(**PHONE | {"viewport": {"width": 667, "height": 320}})
+    editor.page.route(WRITES, lambda route: route.fulfill(**NO_QUORUM))
+    editor.open("lines").press("x")
+    editor.field.press("Control+Enter")
+    expect(editor.results("failed")).to_be_in_viewport(ratio=0.95)
+    editor.press("Cancel")
+    assert editor.page.evaluate(ASKS_BEFORE_UNLOAD)
+    editor.button("lines").dispatch_event("click")  # the message covers it
+    expect(editor.earlier).to_be_visible()
+    expect(editor.results("failed")).to_be_in_viewport(ratio=0.95)
+    editor.earlier.get_by_role("button").last.scroll_into_view_if_needed()
+    expect(editor.results("failed")).to_be_in_viewport(ratio=0.95)
 
 
 def test_a_double_click_on_cancel_presses_nothing_behind_the_dialog(open_editor, client):

@@ -1,14 +1,15 @@
-"""Random clicks, keys, writes of others and outages reach the dialog, and no value is lost.
+"""Random clicks, keys, writes of others and outages reach the dialog and the recent changes.
 
-The page's writes pass through the test, so it knows what each of them has replaced.
+The page's writes pass through the test, so it knows that none of them loses a value.
 """
 
+import re
 from random import Random
 
 import pytest
 from playwright.sync_api import expect
 
-from tests.integration.browser.editor import READS, WRITES
+from tests.integration.browser.editor import HISTORY, READS, WRITES
 from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
@@ -57,7 +58,11 @@ class Trial:
         self.write_count = 0
         self.page.route(WRITES, self.pass_write)
         self.page.route(READS, self.pass_read)
+        self.page.route(HISTORY, self.pass_read)
         self.page.evaluate(NOTE_PRESSES)
+        self.last_value = None  # that the key has or had, unless it was forgotten
+        editor.filter.fill(KEY)
+        editor.open_changes()
 
     def stored(self):
         entry = self.client.get(KEY)
@@ -77,6 +82,7 @@ class Trial:
         is_answered = self.outage != "answer"
         if response.ok:
             self.writes.append((before, self.stored(), is_answered))
+            self.last_value = before if self.stored() is None else self.stored()
         route.fulfill(response=response) if is_answered else route.abort()
 
     def new_value(self, name):
@@ -92,7 +98,7 @@ class Trial:
             "cell", name=str(self.client.get(KEY).revision), exact=True
         )
         expect(revision).to_be_visible()
-        # A deleted row stays for a moment, and messages may cover the new one.
+        # Messages may cover the row.
         self.editor.button(KEY).and_(self.page.locator(":enabled")).dispatch_event("click")
         expect(self.editor.field).to_be_visible()
 
@@ -115,7 +121,8 @@ class Trial:
         self.page.mouse.click(x, y, click_count=1 if has_read else 2)
 
     def write_as_another(self):
-        self.client.put(KEY, self.new_value("theirs"))
+        self.last_value = self.new_value("theirs")
+        self.client.put(KEY, self.last_value)
 
     def delete_as_another(self):
         self.client.delete(KEY)
@@ -123,13 +130,60 @@ class Trial:
     def change_outage(self):
         self.outage = self.random.choice([None, None, "gateway", "quorum", "answer", "race"])
 
+    def forget(self):
+        self.client.forget(KEY)
+        self.last_value = self.stored()
+
+    def put_back(self):
+        """Press "Put back" in a list that others may just have made out of date."""
+        if self.stored() is None:
+            self.write_as_another()
+        self.delete_as_another()
+        row = self.editor.change(KEY).filter(has_text="Deleted by")
+        expect(row.locator("del")).to_have_text(visible_pattern(self.last_value))
+        button = row.get_by_role("button").element_handle()
+        write, delete = self.write_as_another, self.delete_as_another
+        for step in self.random.choice([[], [write], [write, delete], [self.forget]]):
+            step()
+        before, last = self.stored(), self.last_value
+        is_possible = before is None and last is not None and self.outage in (None, "answer")
+        button.evaluate("button => button.click()")
+        self.page.evaluate("new Promise(requestAnimationFrame)")
+        expect(self.editor.results("pending")).to_have_count(0)
+        assert self.writes == ([(None, last, self.outage is None)] if is_possible else [])
+        outcome = ("unknown" if self.outage else "committed") if is_possible else "failed"
+        expect(self.editor.results(outcome).last).to_be_visible()
+        self.writes.clear()
+        self.expect_true_list()
+
+    def expect_true_list(self):
+        row = self.editor.change(KEY)
+        if self.last_value is None:
+            expect(row).to_have_count(0)
+        else:
+            shown = row.locator("del" if self.stored() is None else "p > span")
+            expect(shown).to_have_text(visible_pattern(self.last_value))
+
+    def close_messages(self):
+        for _ in self.editor.results("failed").or_(self.editor.results("unknown")).all():
+            self.page.locator(".toast:not([data-outcome=committed])").first.get_by_role(
+                "button", name="Close"
+            ).click()
+
     def step(self):
         before = self.page.evaluate(SHOWN)
+        if before["state"] == "closed" and self.random.random() < 0.2:
+            self.put_back()
+            self.close_messages()
+            return
         steps = [self.type, self.press_key, self.click, self.write_as_another]
         steps += [self.delete_as_another, self.change_outage]
         (step,) = self.random.choices(steps, [3, 4, 8, 2, 1, 2])
         (self.open if before["state"] == "closed" else step)()
         expect(self.editor.results("pending")).to_have_count(0)
+        if any(not is_answered for *_, is_answered in self.writes):
+            # An open dialog finds out by itself that the write has arrived.
+            expect(self.editor.dialog.get_by_role("alert")).to_have_count(0)
         after, presses = self.page.evaluate(SHOWN), self.page.evaluate("presses.splice(0)")
         if before["state"] == "closed":
             self.opened_with = after["text"]
@@ -167,10 +221,17 @@ def visible(text):
     return text.strip(" \n␣↵") if text else "empty"
 
 
+def visible_pattern(text):
+    return re.compile(f"^[␣↵]*{re.escape(visible(text.strip()))}[␣↵]*$" if text.strip() else "")
+
+
 @pytest.mark.parametrize("seed", soak_except([1], range(1, 13)))
 def test_no_value_is_lost_and_each_result_is_true(open_editor, client, seed):
     trial = Trial(open_editor(), client, seed)
     for _ in range(STEP_COUNT):
         trial.step()
+    if trial.page.evaluate(SHOWN)["state"] != "closed":
+        trial.page.locator("raft-editor").evaluate("editor => editor.edit.send('close')")
+    trial.put_back()
     assert trial.write_count > 0
     trial.page.unroute_all(behavior="wait")

@@ -3,12 +3,26 @@ import { html, redraw } from '../gateway.js';
 
 // Longer than the pause in a double click, and about as long as it takes to read a short question.
 const QUIET_MS = 700;
+const TOO_EARLY = 'That press came too soon. Press again.';
+const HINT_SHOWN_MS = 3000;
 
 let timer = 0; // runs until the buttons take an answer
 let isPressEarly = false;
 let firstClick = {};
+let hint = '';
+let hintTimer = 0;
 
-/** Take no answer until the user has pressed nothing for a moment. Call it for a new question. */
+/** Say for a moment why a press had no effect. */
+export function sayIgnored(text) {
+  hint = text;
+  clearTimeout(hintTimer);
+  if (text) hintTimer = setTimeout(() => sayIgnored(''), HINT_SHOWN_MS);
+  redraw();
+}
+
+export const hintView = () => html`<p class="hint" aria-live="assertive">${hint}</p>`;
+
+/** Take no answer for a moment. Call it for a new question. */
 export function delayAnswers() {
   clearTimeout(timer);
   timer = setTimeout(() => {
@@ -19,7 +33,7 @@ export function delayAnswers() {
 
 function notePress() {
   isPressEarly = timer !== 0;
-  if (isPressEarly) delayAnswers();
+  if (hint) sayIgnored('');
 }
 
 function noteKey(event) {
@@ -39,6 +53,7 @@ function noteClick(event) {
   if (isInDialog === firstClick.isInDialog && (!button || button === firstClick.button)) return;
   event.preventDefault();
   event.stopPropagation();
+  if (event.target.closest('button')) sayIgnored(TOO_EARLY);
 }
 
 addEventListener('click', noteClick, { capture: true });
@@ -47,10 +62,11 @@ addEventListener('keydown', noteKey, { capture: true });
 
 export const areAnswersDelayed = () => timer !== 0;
 
-/** Whether the present click came too early to be an answer. Call it once for each click. */
+/** Whether the present click came too early to be an answer, and say so. Call it once a click. */
 export function isClickEarly() {
   const isEarly = areAnswersDelayed() || isPressEarly;
   isPressEarly = false; // a screen reader clicks without a press
+  if (isEarly) sayIgnored(TOO_EARLY);
   return isEarly;
 }
 

@@ -1,19 +1,35 @@
 // The dialog that shows one key, and changes, adds or deletes it, and the messages after it.
-import { html, PageElement } from '../gateway.js';
-import { delayAnswers } from './answers.js';
+import { html } from '../gateway.js';
+import { RowsElement } from '../rows.js';
+import { delayAnswers, hintView } from './answers.js';
 import { Edit } from './edit.js';
 import { fieldText, formView } from './form.js';
 import { mayPutBack, putBack } from './history.js';
-import { messagesView, removeMessage, removeSuccesses, showMessage } from './messages.js';
+import {
+  hasOpenWrites,
+  messageViews,
+  removeMessage,
+  removeSuccesses,
+  showMessage,
+} from './messages.js';
 import { isQuestion } from './states.js';
 import { exists, isSameValue, MISSING } from './store.js';
 
 const focusKeys = () => document.getElementById('keys').focus({ preventScroll: true });
 
-class Editor extends PageElement {
+class Editor extends RowsElement {
   /** The `Edit` of the open dialog, or null. */
   edit = null;
   #questionEntry = MISSING;
+
+  constructor() {
+    super();
+    addEventListener('beforeunload', (event) => {
+      if (!this.edit?.hasUnsavedWork && !hasOpenWrites()) return;
+      event.preventDefault();
+      event.returnValue = true; // Chrome before 119 asks only with this
+    });
+  }
 
   get #dialog() {
     return this.querySelector('dialog');
@@ -41,6 +57,7 @@ class Editor extends PageElement {
     removeSuccesses();
     this.draw();
     this.#dialog.showModal();
+    this.querySelector('form').focus(); // and not the button of a message
     if (!edit.isNew) return this.#selectValue();
     this.#fields.key.value = edit.name;
     this.#fields.key.focus();
@@ -69,6 +86,12 @@ class Editor extends PageElement {
     else if (event && isAsking) this.querySelector('.question').focus();
     else if (event === 'answer') this.querySelector('form').focus();
     else if (event === 'back') this.#fields.value.focus();
+    if (event === 'fail') this.#scrollTo('[role=alert]');
+    else if (event && isAsking) this.#scrollTo('#question');
+  }
+
+  #scrollTo(selector) {
+    this.querySelector(selector).scrollIntoView({ block: 'nearest' });
   }
 
   /** Close the dialog, and show the result of its write, which may come later. */
@@ -91,7 +114,8 @@ class Editor extends PageElement {
   #actionAfter(edit) {
     const { stored, key, name, original, result } = edit;
     const { replaced } = result;
-    if (replaced && !exists(result.wanted) && !replaced.expiry && mayPutBack(key)) {
+    const isDeleted = result.outcome === 'committed' && !exists(result.wanted);
+    if (isDeleted && replaced && !replaced.expiry && mayPutBack(key)) {
       const undo = () => {
         focusKeys();
         putBack(edit, { key, name, entry: replaced });
@@ -106,9 +130,7 @@ class Editor extends PageElement {
       this.#begin(
         edit.isNew ? { name, original } : { key, name, original: { ...original, expiry } },
       );
-      this.edit.result = result;
-      if (edit.hasTyped) this.edit.replaceValue(edit.value);
-      this.draw();
+      this.edit.continueAfter(edit);
     };
     return { label: 'Open again', run };
   }
@@ -127,12 +149,14 @@ class Editor extends PageElement {
 
   view() {
     const { edit } = this;
+    const focusForm = () => this.querySelector('form').focus();
     // Outside the open dialog, the messages would be dimmed and could not be pressed.
     return html`<dialog class="editor" aria-labelledby="edited-key"
         @keydown=${this.#escape} @cancel=${this.#escape} @close=${this.#stayOpen}>
-        ${edit && formView(edit)}
-        <div class="messages">${edit && messagesView(() => this.querySelector('form').focus(), false)}</div></dialog>
-      <div class="messages" aria-live="polite">${edit ? '' : messagesView(focusKeys)}</div>`;
+        <div class="messages" data-rows .views=${edit ? messageViews(focusForm, false) : new Map()}></div>
+        ${edit && [formView(edit), hintView()]}</dialog>
+      <div class="messages" aria-live="polite" data-rows .views=${edit ? new Map() : messageViews(focusKeys)}></div>
+      ${edit ? '' : hintView()}`;
   }
 
   /** Set the field only if its text differs, because that moves the cursor. */

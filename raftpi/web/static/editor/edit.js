@@ -26,7 +26,7 @@ export class Edit {
   original;
   /** The typed value, with the line ending of the stored one. */
   value = '';
-  /** Of the last write: `{ outcome, detail, wanted, replaced }`, also with the outcome pending. */
+  /** Of the last write: `{ outcome, detail, wanted, replaced, typed }`; also while pending. */
   result = null;
   /** The earlier value that the user has tapped last. */
   chosen = null;
@@ -35,6 +35,8 @@ export class Edit {
   #model = '';
   /** The earlier value that was put into the field last. */
   #earlier = null;
+  /** The result of the last write with an unknown outcome, until the key shows its value. */
+  #unknown = null;
   #onChange;
 
   /**
@@ -67,6 +69,11 @@ export class Edit {
 
   get hasTyped() {
     return this.original !== null && !this.whyReadOnly && this.value !== this.original.value;
+  }
+
+  /** Whether leaving the page would lose typed text, or the news of a write. */
+  get hasUnsavedWork() {
+    return this.hasTyped || this.result !== null;
   }
 
   get holdsEarlierValue() {
@@ -120,6 +127,14 @@ export class Edit {
     this.send('type');
   }
 
+  /** Take the typed value and the result of a closed `Edit` whose write did not succeed. */
+  continueAfter({ hasTyped, value, result }) {
+    if (hasTyped) this.replaceValue(value);
+    this.result = result;
+    if (result.outcome === 'unknown') this.#unknown = result;
+    this.send('fail');
+  }
+
   /** Take an earlier value, unless it would replace typed text, which needs a question. */
   chooseEarlier(value) {
     if (!this.allows('askToReplace')) return;
@@ -143,7 +158,9 @@ export class Edit {
     this.stored?.stop();
     this.stored = null;
     this.history = null;
+    this.original = MISSING;
     this.result = null;
+    this.#unknown = null;
     this.send('type');
   }
 
@@ -158,11 +175,12 @@ export class Edit {
         wanted: entryWith(this.value),
       });
       this.send('fail');
-    } else if (this.value !== this.withoutNewEnds) this.send('askAboutEnds');
+    } else if (this.hasTyped && !this.value.trim()) this.send('askAboutEmpty');
+    else if (this.value !== this.withoutNewEnds) this.send('askAboutEnds');
     else this.#write('save', this.original, entryWith(this.value));
   }
 
-  /** Answer the question about the ends. */
+  /** Answer the question about an empty value, or about the ends. */
   saveAs(value) {
     this.value = value;
     this.#write('answer', this.original, entryWith(value));
@@ -196,6 +214,7 @@ export class Edit {
     this.stored = new StoredKey(key, () => {
       const { entry } = this.stored ?? {};
       this.history?.update();
+      this.#noticeArrival();
       if (!this.allows('load') || !entry || !exists(entry)) return this.#onChange();
       this.name = nameOf(entry);
       this.#begin(entry);
@@ -205,16 +224,38 @@ export class Edit {
     this.stored.follow();
   }
 
+  /** If the key shows that a write with an unknown outcome took effect, go on from there. */
+  #noticeArrival() {
+    const [unknown, entry] = [this.#unknown, this.stored?.entry];
+    if (!unknown || !entry || this.state === 'closed' || !isSameValue(entry, unknown.wanted))
+      return;
+    this.#unknown = null;
+    if (exists(entry)) this.original = entry;
+    if (this.state === 'writing') return;
+    const isDone = this.allows('arrive') && this.value === unknown.typed;
+    this.result = isDone ? { ...unknown, outcome: 'committed', detail: undefined } : null;
+    if (isDone) this.send('arrive');
+  }
+
   async #write(event, shown, wanted, ttlS) {
     if (!this.allows(event)) return;
     if (!this.stored) this.#follow(this.key);
-    const earlier = this.result;
+    const [earlier, typed] = [this.#unknown, this.value];
     this.result = { outcome: 'pending', wanted };
     this.send(event);
-    const result = { ...(await this.stored.write(shown, wanted, ttlS)), wanted };
-    this.result = afterRetry(earlier, result);
+    let result = await this.stored.write(shown, wanted, ttlS);
+    // The user's own earlier write is no conflict.
+    if (result.outcome === 'conflict' && earlier && exists(earlier.wanted) && !this.isOvertaken) {
+      result = await this.stored.write(this.original, wanted, ttlS);
+    }
+    // A second try that finds the key deleted still allows Undo.
+    const replaced = result.replaced ?? earlier?.replaced;
+    this.result = afterRetry(this.#unknown, { ...result, wanted, replaced, typed });
+    if (this.result.outcome === 'unknown') this.#unknown = this.result;
     const conflict = exists(wanted) ? 'saveConflict' : 'deleteConflict';
-    if (this.state === 'closed') this.#onChange('lateResult');
-    else this.send({ committed: 'succeed', conflict }[result.outcome] ?? 'fail');
+    if (this.state === 'closed') return this.#onChange('lateResult');
+    this.send({ committed: 'succeed', conflict }[result.outcome] ?? 'fail');
+    this.#noticeArrival();
+    this.#onChange();
   }
 }

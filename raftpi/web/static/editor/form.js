@@ -3,6 +3,7 @@ import { html } from '../gateway.js';
 import { describeValue, endsOf, nameView, valueView } from '../values.js';
 import { answerButton, areAnswersDelayed, delayAnswers, isClickEarly } from './answers.js';
 import { whyNoText } from './edit.js';
+import { mayPutBack } from './history.js';
 import { describeResult } from './messages.js';
 import { isQuestion } from './states.js';
 import { exists } from './store.js';
@@ -83,8 +84,21 @@ const focusingSave = (edit, action) => (event) => {
   if (edit.allows('save')) form.querySelector('.primary').focus();
 };
 
+function noUndo({ present, key }) {
+  if (present.expiry) return ' There is no Undo for a key with a TTL.';
+  return mayPutBack(key) ? '' : ' There is no Undo for this key.';
+}
+
 /** For each question its text, and its answers as `[label, action]`. */
 const QUESTIONS = {
+  confirmingEmpty: (edit) => ({
+    text: `Your value is empty${edit.value && ', except for spaces or line breaks'}. Save it anyway?`,
+    answers: [
+      ['Keep editing', () => edit.send('back')],
+      ['Save an empty value', () => edit.saveAs('')],
+      ...(edit.value ? [['Save as typed', () => edit.saveAs(edit.value)]] : []),
+    ],
+  }),
   confirmingEnds: (edit) => ({
     text: `${describeEnds(edit.value)} Programs read that as part of the value.`,
     answers: [
@@ -104,7 +118,7 @@ const QUESTIONS = {
     };
   },
   confirmingDelete: (edit) => ({
-    text: `${edit.isOvertaken ? 'Somebody else has changed this key. ' : ''}Delete this key?`,
+    text: `${edit.isOvertaken ? 'Somebody else has changed this key. ' : ''}Delete this key?${noUndo(edit)}`,
     answers: [
       ['Yes, delete', () => edit.delete()],
       ['Keep it', () => edit.send('back')],

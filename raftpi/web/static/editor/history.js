@@ -1,13 +1,20 @@
 // The history of keys: who may see it, words for its changes, and putting a deleted key back.
-import { html, request } from '../gateway.js';
-import { describeValue, encodeKey, mayWrite, valueView } from '../values.js';
+import { html, request, state } from '../gateway.js';
+import { describeValue, encodeKey, excerptView, mayWrite } from '../values.js';
 import { showMessage } from './messages.js';
-import { afterRetry, exists, isSameValue, MISSING, StoredKey } from './store.js';
+import {
+  afterRetry,
+  entryWith,
+  exists,
+  isSameValue,
+  MISSING,
+  StoredKey,
+  whyUnreachable,
+} from './store.js';
 
-// An earlier value of these keys would end a stop, or run a job again.
-const SERVICES_PREFIX = encodeKey('one-board/');
-const SHOWN_LENGTH = 100;
 const RETRY_MS = 2000;
+const FORGET_CHECK_MS = 5000;
+const EXISTS_AGAIN = 'this key exists again.';
 const VERBS = {
   created: 'Created',
   changed: 'Changed',
@@ -16,15 +23,15 @@ const VERBS = {
   lost_ttl: 'Made permanent',
 };
 
-export const mayPutBack = (key) => mayWrite(key) && !key.startsWith(SERVICES_PREFIX);
+export const mayPutBack = (key) =>
+  mayWrite(key) && !state.record_prefixes.some((prefix) => key.startsWith(encodeKey(prefix)));
 
 const toEntry = (value, bytes, revision) =>
   value === null && !bytes ? MISSING : { value, value_base64: bytes, revision };
 
-export const entryBefore = (change) =>
-  toEntry(change.old_value, change.old_value_base64, change.revision);
+const entryBefore = (change) => toEntry(change.old_value, change.old_value_base64, change.revision);
 
-export const entryAfter = (change) => toEntry(change.value, change.value_base64, change.revision);
+const entryAfter = (change) => toEntry(change.value, change.value_base64, change.revision);
 
 function describeTime({ time, time_is_synchronised: isSynchronised }) {
   if (!time) return 'at an unknown time';
@@ -41,28 +48,46 @@ function describeTime({ time, time_is_synchronised: isSynchronised }) {
 export const describeChange = (change, verb = VERBS[change.kind]) =>
   html`${verb} by <bdi>${change.author.text}</bdi> ${describeTime(change)}.`;
 
-export function shortValueView(entry) {
-  const text = describeValue(entry);
-  return valueView(text.length > SHOWN_LENGTH ? `${text.slice(0, SHOWN_LENGTH)}…` : text);
+const readLastChange = (key) => request('GET', `/v1/history/${key}?limit=1`);
+
+/**
+ * Create a key with the value that it had last. Return the result with `wanted`, and never throw.
+ * `known` is the entry that this page has deleted or has tried to put back, if any.
+ */
+async function writeLastValue(key, known) {
+  const failure = (detail) => ({ outcome: 'failed', detail, wanted: known });
+  if (whyUnreachable(key)) return failure(whyUnreachable(key));
+  const answer = await readLastChange(key).catch((error) => ({ error }));
+  // A cluster with an earlier feature level refuses the request, because it keeps no history.
+  if (answer.error && answer.error.status !== 400) return failure(answer.error.detail);
+  const { changes: [last] = [], forgotten = [] } = answer;
+  if (last && last.kind !== 'deleted') {
+    const isDone = known && isSameValue(entryAfter(last), known);
+    return isDone ? { outcome: 'committed' } : failure(EXISTS_AGAIN);
+  }
+  if (!last && (!known || forgotten.some(({ revision }) => revision > known.revision))) {
+    return failure('its last value is no longer known.');
+  }
+  const wanted = last ? entryBefore(last) : known;
+  const result = await new StoredKey(key).write(MISSING, wanted);
+  return result.outcome === 'conflict' ? failure(EXISTS_AGAIN) : { ...result, wanted };
 }
 
 /**
- * Write `entry` if the key is still absent, and show the result as the message of `source`.
- * `earlier` is the result of the last try, if any.
+ * Put a deleted key back, and show the result as the message of `source`.
+ * `entry` is what this page has deleted, and `earlier` the result of the last try, if any.
  */
 export async function putBack(source, { key, name, entry }, earlier) {
-  showMessage(source, { key, name, result: { outcome: 'pending', wanted: entry } });
-  let result = await new StoredKey(key).write(MISSING, entry);
-  result =
-    result.outcome === 'conflict'
-      ? { outcome: 'failed', detail: 'this key exists again.' }
-      : afterRetry(earlier, result);
+  const show = (result, action) =>
+    showMessage(source, { key, name, result: { ...result, wanted: entryWith('') }, action });
+  show({ outcome: 'pending' });
+  const tried = await writeLastValue(key, earlier?.outcome === 'unknown' ? earlier.wanted : entry);
+  const result = tried.detail === EXISTS_AGAIN ? tried : afterRetry(earlier, tried);
   const again = { label: 'Try again', run: () => putBack(source, { key, name, entry }, result) };
-  const action = result.outcome === 'committed' ? undefined : again;
-  showMessage(source, { key, name, result: { ...result, wanted: entry }, action });
+  show(result, result.outcome === 'committed' ? undefined : again);
 }
 
-/** The history of a `StoredKey`, which is read again whenever the key has changed. */
+/** The history of a `StoredKey`, which is read again whenever it has changed. */
 export class KeyHistory {
   #stored;
   #onChange;
@@ -74,6 +99,21 @@ export class KeyHistory {
   constructor(stored, onChange) {
     this.#stored = stored;
     this.#onChange = onChange;
+    setTimeout(() => this.#checkForForget(), FORGET_CHECK_MS);
+  }
+
+  /** A `forget` does not change the key, so nothing else reports it. */
+  async #checkForForget() {
+    if (!this.#stored.isFollowing) return;
+    const shown = this.#answer?.changes.at(-1);
+    if (shown && this.#isShown && !this.#isReading && !document.hidden) {
+      const answer = await readLastChange(this.#stored.key).catch(() => null);
+      if (answer && answer.changes[0]?.revision !== shown.revision) {
+        this.#answeredFor = null;
+        this.update();
+      }
+    }
+    setTimeout(() => this.#checkForForget(), FORGET_CHECK_MS);
   }
 
   get #isShown() {
@@ -112,14 +152,16 @@ export class KeyHistory {
     if (!this.#isShown) return '';
     if (!this.#answer) return html`<p class="notice">${this.#problem}</p>`;
     const { changes, forgotten, complete_after: completeAfter } = this.#answer;
+    const items = changes.filter((change) => exists(entryBefore(change))).toReversed();
+    const texts = [...items.map(entryBefore), this.#stored.entry].filter(exists).map(describeValue);
     const itemView = (change) => {
       const entry = entryBefore(change);
       const action = mayPutBack(this.#stored.key) && actionFor(entry);
-      const text = html`<span>${shortValueView(entry)}</span>`;
+      const text = html`<span>${excerptView(describeValue(entry), texts)}</span>`;
       return html`<li>${action ? html`<button type="button" class="value" @click=${action}>${text}</button>` : html`<p class="value">${text}</p>`}
         <small>${describeChange(change, change.kind === 'changed' ? 'Replaced' : undefined)}</small></li>`;
     };
-    const items = changes.filter((change) => exists(entryBefore(change))).toReversed();
+    const views = new Map(items.map((change) => [change.revision, itemView(change)]));
     // The forget of a prefix also comes with keys that were created later.
     const mayLackChanges = completeAfter && changes[0]?.kind !== 'created';
     const forget = forgotten.findLast(({ revision }) => revision >= completeAfter);
@@ -127,7 +169,7 @@ export class KeyHistory {
       ? describeChange(forget, 'Older values were erased')
       : 'Older changes are not known.';
     return html`<div class="history">
-      ${items.length ? html`<h3 id="earlier">Earlier values</h3><ol aria-labelledby="earlier">${items.map(itemView)}</ol>` : ''}
+      ${items.length ? html`<h3 id="earlier">Earlier values</h3><ol aria-labelledby="earlier" data-rows .views=${views}></ol>` : ''}
       <small>${mayLackChanges ? gap : ''}</small></div>`;
   }
 }

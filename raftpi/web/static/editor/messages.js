@@ -61,9 +61,15 @@ function messageView(message, afterClose, withAction) {
     ${mayClose ? answerButton('Close', close) : ''}</p>`;
 }
 
+/** Whether a write is under way, or the user has not dealt with its failure. */
+export const hasOpenWrites = () =>
+  [...messages.values()].some(({ result }) => result.outcome !== 'committed');
+
 /**
- * Return all messages. `afterClose` is called when the user has closed one. An open dialog shows
- * them without their actions, which would replace it and its typed value.
+ * Return the views of all messages, as rows. `afterClose` is called when the user has closed one.
+ * An open dialog shows them without their actions, which would replace it and its typed value.
  */
-export const messagesView = (afterClose, withActions = true) =>
-  [...messages.values()].map((message) => messageView(message, afterClose, withActions));
+export const messageViews = (afterClose, withActions = true) =>
+  new Map(
+    [...messages].map(([source, one]) => [source, messageView(one, afterClose, withActions)]),
+  );

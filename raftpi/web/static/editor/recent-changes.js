@@ -1,89 +1,78 @@
 // The last change of each key that the user may write, with a way back for deleted keys.
-// keys.js loads this file when the list is opened.
-import { html, PageElement, request, state } from '../gateway.js';
-import { encodeKey, keyOf, nameOf, nameView } from '../values.js';
-import { answerButton, delayAnswers } from './answers.js';
-import {
-  describeChange,
-  entryAfter,
-  entryBefore,
-  mayPutBack,
-  putBack,
-  shortValueView,
-} from './history.js';
-import { exists, writeCount } from './store.js';
+// keys.js loads this file when the list is opened. raftpi/web/live_data.py sends the rows.
+import { formatCount, html, isSearching, state, whyNotCurrent } from '../gateway.js';
+import { RowsElement } from '../rows.js';
+import { excerptView, nameView } from '../values.js';
+import { describeChange, mayPutBack, putBack } from './history.js';
 
-const SHOWN_COUNT = 50;
-
-/** Return the prefixes, as in a URL, that the user may write and the filter lets through. */
-function wantedPrefixes(filter) {
-  const writable = state.cluster.can.prefixes?.write.map(encodeKey) ?? [''];
-  if (writable.some((prefix) => filter.startsWith(prefix))) return [filter];
-  return writable.filter((prefix) => prefix.startsWith(filter));
+/** Return the rows of a table that the filter lets through, the newest first. */
+function wantedRows({ rows }) {
+  for (const [id, row] of rows) if (row.isDeleted) rows.delete(id);
+  return [...rows.values()]
+    .filter((row) => row.key.startsWith(state.keyPrefix))
+    .sort((a, b) => b.revision - a.revision || (a.name < b.name ? -1 : 1));
 }
 
-const isDeletion = ({ kind }) => kind === 'deleted';
-
-/** Return the last change of each key without a TTL: deletions first, and then the newest first. */
-async function readLastChanges(filter) {
-  const read = (prefix) => request('GET', `/v1/history?prefix=${prefix}`);
-  const answers = await Promise.all(wantedPrefixes(filter).map(read));
-  const changes = answers.flatMap((answer) => answer.changes);
-  // The history does not record that a deleted key was created again with a TTL.
-  const revisions = new Map(
-    [...(state.keys?.rows.values() ?? [])].map((row) => [row.key, row.revision]),
-  );
-  const isBack = (change) => isDeletion(change) && revisions.get(keyOf(change)) > change.revision;
-  return [...new Map(changes.map((change) => [keyOf(change), change])).values()]
-    .filter((change) => change.kind !== 'got_ttl' && !isBack(change))
-    .sort((a, b) => isDeletion(b) - isDeletion(a) || b.revision - a.revision);
+/** The history does not record that a deleted key was created again with a TTL. */
+function withoutReturned(deletions) {
+  const present = [...(state.keys?.rows.values() ?? [])].filter((row) => !row.isDeleted);
+  const revisions = new Map(present.map((row) => [row.key, row.revision]));
+  return deletions.filter((row) => !(revisions.get(row.key) > row.revision));
 }
 
-class RecentChanges extends PageElement {
-  /** The last answer: `{ filter, changes, time }`, or `{ filter, problem }`. */
-  #shown = null;
-  #isLoading = false;
-  #knownWriteCount = 0;
+function rowView(row) {
+  const { key, name, old_value: before, value: after } = row;
+  const texts = [before, after].filter((text) => text !== null);
+  const onClick = () => {
+    // This row is about to go.
+    document.querySelector('.changes summary').focus({ preventScroll: true });
+    putBack(key, { key, name });
+  };
+  const button = html`<button @click=${onClick}>Put back</button>`;
+  return html`<li><div><b>${nameView(name)}</b>
+    <p>${before === null ? '' : html`<del>${excerptView(before, texts)}</del>`}
+      ${after === null ? '' : html`<span>${excerptView(after, texts)}</span>`}</p>
+    <small>${describeChange(row)}</small></div>
+    ${row.kind === 'deleted' && mayPutBack(key) ? button : ''}</li>`;
+}
 
-  async #load() {
-    if (this.#isLoading) return;
-    this.#isLoading = true;
-    this.#knownWriteCount = writeCount;
-    const filter = state.keyPrefix;
-    this.#shown = await readLastChanges(filter).then(
-      (changes) => ({ filter, changes, time: new Date().toLocaleTimeString('en-GB') }),
-      ({ detail }) => ({ filter, problem: `The changes cannot be read: ${detail}` }),
-    );
-    this.#isLoading = false;
-    delayAnswers(); // another key may be under the finger now
-    this.draw();
-  }
+function groupView(title, table, rows, isOld) {
+  if (!rows.length) return '';
+  const more = `Only the newest are here. To find another key, type its beginning.`;
+  return html`<h3>${title} <small>${formatCount(rows.length)}</small></h3>
+    <ol class="rows" tabindex="0" aria-label=${title} ?data-stale=${isOld} data-rows
+      .views=${new Map(rows.map((row) => [row.key, rowView(row)]))}></ol>
+    ${table.more ? html`<small>${more}</small>` : ''}`;
+}
 
-  #putBack(change) {
-    const key = keyOf(change);
-    this.querySelector('.refresh').focus({ preventScroll: true });
-    putBack(key, { key, name: nameOf(change), entry: entryBefore(change) });
-  }
+function describeEmpty() {
+  if (!state.keyPrefix) return 'No changes are known.';
+  const isWaiting = [state.deletions, state.changes].some(isSearching);
+  return isWaiting ? 'Loading…' : 'No changed key begins like this.';
+}
 
-  #changeView(change) {
-    const [before, after] = [entryBefore(change), entryAfter(change)];
-    const canReturn = isDeletion(change) && exists(before) && mayPutBack(keyOf(change));
-    return html`<li><div><b>${nameView(nameOf(change))}</b>
-      <p>${exists(before) ? html`<del>${shortValueView(before)}</del>` : ''} ${exists(after) ? shortValueView(after) : ''}</p>
-      <small>${describeChange(change)}</small></div>
-      ${canReturn ? answerButton('Put back', () => this.#putBack(change)) : ''}</li>`;
+class RecentChanges extends RowsElement {
+  #drawnInputs = [];
+
+  /** Most events concern other parts of the page, and there may be hundreds of rows. */
+  draw() {
+    const inputs = [state.deletions, state.changes, state.keys, state.keyPrefix, whyNotCurrent()];
+    if (inputs.every((input, i) => input === this.#drawnInputs[i])) return;
+    this.#drawnInputs = inputs;
+    super.draw();
   }
 
   view() {
-    if (this.#shown?.filter !== state.keyPrefix || this.#knownWriteCount !== writeCount)
-      this.#load();
-    if (!this.#shown) return html`<p>Loading…</p>`;
-    const { changes = [], time, problem } = this.#shown;
-    const summary = `${changes.length ? 'The last change of each key' : 'No changes are known'}, as of ${time}.`;
-    return html`<p class="row"><small class=${problem ? 'notice' : ''}>${problem ?? summary}</small>
-        <button class="refresh" @click=${this.#load}>Refresh</button></p>
-      <ol aria-label="Recent changes">${changes.slice(0, SHOWN_COUNT).map((change) => this.#changeView(change))}</ol>
-      <small>Older changes may be missing. To find a key, type its beginning into the filter.</small>`;
+    const { deletions, changes } = state;
+    const whyOld = whyNotCurrent(changes);
+    const unknown = html`<p class="notice">The changes are not known. ${whyOld}</p>`;
+    if (!deletions || !changes) return whyOld ? unknown : html`<p>Loading…</p>`;
+    const [deleted, changed] = [withoutReturned(wantedRows(deletions)), wantedRows(changes)];
+    if (!deleted.length && !changed.length)
+      return whyOld ? unknown : html`<p>${describeEmpty()}</p>`;
+    return html`<p class="notice">${whyOld && `These are the last known changes. ${whyOld}`}</p>
+      ${groupView('Deleted keys', deletions, deleted, whyOld)}
+      ${groupView('Changed keys', changes, changed, whyOld)}`;
   }
 }
 

@@ -11,6 +11,8 @@ const TRANSITIONS = {
     type: 'editing',
     save: 'writing',
     fail: 'editing',
+    arrive: 'closed', // a write whose outcome was unknown
+    askAboutEmpty: 'confirmingEmpty',
     askAboutEnds: 'confirmingEnds',
     askToDelete: 'confirmingDelete',
     askToDiscard: 'confirmingDiscard',
@@ -25,11 +27,19 @@ const TRANSITIONS = {
     close: 'closed',
   },
   // The other states are questions.
+  // The typed value is empty, or has only spaces and line breaks.
+  confirmingEmpty: { answer: 'writing', back: 'editing', type: 'editing', close: 'closed' },
   // The typed value has new spaces or line breaks at its ends.
   confirmingEnds: { answer: 'writing', back: 'editing', type: 'editing', close: 'closed' },
   // The key was changed, created or deleted since the user began.
   conflict: { answer: 'writing', back: 'editing', type: 'editing', close: 'closed' },
-  confirmingDelete: { answer: 'writing', back: 'editing', type: 'editing', close: 'closed' },
+  confirmingDelete: {
+    answer: 'writing',
+    arrive: 'closed',
+    back: 'editing',
+    type: 'editing',
+    close: 'closed',
+  },
   // Escape was pressed, and the typed value is not saved.
   confirmingDiscard: { back: 'editing', type: 'editing', close: 'closed' },
   // An earlier value was tapped, and the typed value is not saved.

@@ -26,8 +26,11 @@ export const afterRetry = (earlier, result) =>
     ? { ...earlier, detail: result.detail }
     : result;
 
-/** How many writes of this page have ended, with any outcome. */
-export let writeCount = 0;
+/** Return why no request for a key can be sent, or ''. */
+export function whyUnreachable(key) {
+  if (state.isDisconnected) return 'there is no connection to the gateway.';
+  return /^\.\.?$/.test(key) ? 'a browser cannot put this name into a URL. Use a command.' : '';
+}
 
 async function read(key) {
   try {
@@ -100,20 +103,11 @@ export class StoredKey {
    * It keeps its TTL or lease; a key that is created gets `ttlS`, if given.
    *
    * Return `{ outcome, detail }`. The outcome is committed, failed, unknown or conflict. If this
-   * call has made the change, `replaced` is the entry before it. Never throws.
+   * call has sent the change, `replaced` is the entry before it. Never throws.
    */
   async write(shown, wanted, ttlS) {
-    const result = await this.#write(shown, wanted, ttlS);
-    writeCount++;
-    return result;
-  }
-
-  async #write(shown, wanted, ttlS) {
     const failure = (detail) => ({ outcome: 'failed', detail });
-    if (state.isDisconnected) return failure('there is no connection to the gateway.');
-    if (/^\.\.?$/.test(this.key)) {
-      return failure('a browser cannot put this name into a URL. Use a command.');
-    }
+    if (whyUnreachable(this.key)) return failure(whyUnreachable(this.key));
     for (let attempt = 0; attempt < ATTEMPT_COUNT; attempt++) {
       // Values are compared, and not revisions: a program may write the same value again, and a
       // cluster that has replaced the shown one gives the same revisions again.
@@ -136,7 +130,7 @@ export class StoredKey {
           outcome === 'unknown' && !exists(wanted) && (await this.#read().catch(() => null));
         return now && !exists(now)
           ? { outcome: 'committed', replaced: found }
-          : { outcome, detail };
+          : { outcome, detail, replaced: found };
       }
     }
     return failure('a program writes this key all the time.');
