@@ -12,6 +12,7 @@ from typing import Any
 
 from raftpi.formats.units import shown_duration
 from raftpi.system.durations import plain_number
+from raftpi.system.wording import join_names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,12 +94,22 @@ def longest_gap_us(moments_us: Sequence[int], from_us: int, until_us: int) -> tu
     return max(pairwise(stops), key=lambda gap: gap[1] - gap[0])
 
 
-def judge(facts: DrillResult, *, problem: str, rogue_name: str, leader_name: str) -> DrillResult:
+def judge(
+    facts: DrillResult,
+    *,
+    problem: str,
+    rogue_name: str,
+    leader_name: str,
+    unconfirmed: Sequence[str] = (),
+) -> DrillResult:
     """Return the result with `passed` and a sentence for users.
 
-    `problem` is what was still wrong with the boards at the end, or "".
+    `problem` is what was still wrong with the boards at the end, or "". `unconfirmed` names the
+    boards that may not have got their fault; with any, the drill has not shown what it promises.
     """
     text = _find_failure(facts, problem)
+    if not text and unconfirmed:
+        text = f"No write was lost, but {join_names(unconfirmed)} did not confirm the fault"
     rogue = facts.rogue
     if not text and rogue is not None and rogue.leader_changed:
         text = f"No write was lost, but the leader changed when {rogue_name} left or returned"
@@ -119,6 +130,8 @@ def judge(facts: DrillResult, *, problem: str, rogue_name: str, leader_name: str
 
 
 def _find_failure(facts: DrillResult, problem: str) -> str:
+    if facts.lost_count == 1:
+        return "1 confirmed write was lost"
     if facts.lost_count > 0:
         return f"{facts.lost_count} confirmed writes were lost"
     if facts.lost_count < 0:

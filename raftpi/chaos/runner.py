@@ -33,7 +33,7 @@ from raftpi.chaos.result import (
 )
 from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.tools.status_changes import LatestStatuses, StatusSource
-from raftpi.errors import RaftpiError, Refused, Unavailable
+from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable
 from raftpi.health.leader import leader_with_lease
 from raftpi.status import NodeStatus
 from raftpi.system import clock
@@ -100,6 +100,8 @@ class DrillRun:
         self._is_end_requested = False
         self._orders: list[FaultOrder] = []
         self._killed: set[int] = set()
+        # The names of the boards whose fault neither an answer nor a status has confirmed.
+        self._unconfirmed: dict[int, str] = {}
         self._leader_at_fault: NodeStatus | None = None
         self._problem = ""
         self._healthy_since_us: int | None = None
@@ -174,7 +176,6 @@ class DrillRun:
                 await asyncio.sleep(LOOK_EVERY_S)
         except RaftpiError as error:
             self._add_event(f"✗ {error}")
-            self._problem = str(error)
         finally:
             if self.phase != "judging":
                 # An error has ended the drill early.
@@ -198,6 +199,7 @@ class DrillRun:
         self._statuses = self._watch_statuses()
         self._add_event(StatusEvent(self.leadership.update(self._statuses, now_us)))
         self._report_restarts(now_us)
+        self._confirm_faults()
         since_us = now_us - self.phases[-1][0]
         if self._is_end_requested:
             self._begin_phase("judging")
@@ -226,30 +228,37 @@ class DrillRun:
                 self._begin_phase("judging")
 
     async def _inject_faults(self) -> None:
-        """Inject all faults at once. Raises RaftpiError if a board refuses."""
+        """Inject all faults at once. Raises RaftpiError if the plan does not fit the cluster now.
+
+        The drill goes on if any board may have got its fault, because that board must recover.
+        """
         self._leader_at_fault = leader_with_lease(self._statuses)
         if self._leader_at_fault is None:
             raise Unavailable("there is no leader, so no fault can be injected")
-        self._orders = make_fault_orders(
-            self.plan,
-            member_names(self._leader_at_fault),
-            self._leader_at_fault.id,
-            self._election_us(),
-        )
-        self.nodes = tuple(order.node for order in self._orders)
+        names = member_names(self._leader_at_fault)
+        orders = make_fault_orders(self.plan, names, self._leader_at_fault.id, self._election_us())
+        self._orders = orders
+        self.nodes = tuple(order.node for order in orders)
         shortest_us = SHORTEST_TIMEOUT_COUNTS.get(self.plan.drill, 0) * self._election_us()
         self._duration_us = max(self._duration_us, shortest_us)
         if self.plan.drill == "rogue":
             self._first_pre_vote_count = self._read_pre_vote_count()
         await self._tell_witnesses(self._duration_us)
         self._begin_phase("fault")
-        injections = [self._inject_fault(order) for order in self._orders]
-        for error in await asyncio.gather(*injections, return_exceptions=True):
-            if error is not None:
-                raise error
-        fault_us = self.phases[-1][0]
-        self.said += [(fault_us, order.description) for order in self._orders if order.description]
+        errors = await asyncio.gather(*map(self._inject_fault, orders))
+        outcomes = list(zip(orders, errors, strict=True))
+        self._unconfirmed = {order.node: names[order.node] for order, error in outcomes if error}
+        if self._unconfirmed:
+            texts = [_outcome_text(names[order.node], order, error) for order, error in outcomes]
+        else:
+            texts = [order.description for order in orders]
+        self.said += [(self.phases[-1][0], text) for text in texts if text]
+        self._orders = [
+            order for order, error in outcomes if not error or isinstance(error, Timeout)
+        ]
         self._killed = {order.node for order in self._orders if order.down_ms is not None}
+        if not self._orders:
+            self.end()
 
     async def _tell_witnesses(self, duration_us: int) -> None:
         """Tell the boards without a fault how long the drill lasts, so they count no election."""
@@ -265,12 +274,24 @@ class DrillRun:
         with suppress(RaftpiError):  # it may not allow faults, which the drill does not need
             await self.client.chaos(node, duration_ms=duration_us // 1000)
 
-    async def _inject_fault(self, order: FaultOrder) -> None:
-        if order.down_ms is not None:
-            await self.client.crash(order.node, down_ms=order.down_ms)
-        else:
-            duration_ms = self._duration_us // 1000
-            await self.client.chaos(order.node, **order.chaos, duration_ms=duration_ms)
+    async def _inject_fault(self, order: FaultOrder) -> RaftpiError | None:
+        """Send one board its fault. Return the error if the board has not confirmed it."""
+        try:
+            if order.down_ms is not None:
+                await self.client.crash(order.node, down_ms=order.down_ms)
+            else:
+                duration_ms = self._duration_us // 1000
+                await self.client.chaos(order.node, **order.chaos, duration_ms=duration_ms)
+        except RaftpiError as error:
+            return error
+        return None
+
+    def _confirm_faults(self) -> None:
+        """Accept a status that shows a fault in place of an answer that did not come in time."""
+        for order in self._orders:
+            sight = self._statuses.get(order.node)
+            if order.chaos and sight and sight[0].mischief:
+                self._unconfirmed.pop(order.node, None)
 
     def _report_restarts(self, now_us: int) -> None:
         """Report each killed board whose process has started after the fault."""
@@ -280,6 +301,7 @@ class DrillRun:
                 self.phase_start_us("fault") or 0
             ):
                 self._killed.discard(node)
+                self._unconfirmed.pop(node, None)
                 self._add_event(StatusEvent(f"{status.name} is back"))
 
     def _check_refusals(self) -> None:
@@ -294,7 +316,7 @@ class DrillRun:
         try:
             reason = await self.client.refusal(status.id)
         except RaftpiError as error:
-            reason = str(error)
+            reason = _reason_of(error)
         self._add_event(f"{status.name} rejects writes: {reason}" if reason else "")
 
     def _describe_recovery(self) -> str:
@@ -312,8 +334,8 @@ class DrillRun:
                     await self.client.chaos(order.node, duration_ms=0)
                 except RaftpiError as error:
                     text = f"the fault of board {order.node} was not removed; it ends automatically"
-                    self._add_event(f"✗ {text}: {error}")
-        if self._orders:
+                    self._add_event(f"✗ {text}: {_reason_of(error)}")
+        if self.phase_start_us("fault") is not None:
             await self._tell_witnesses(0)
 
     # --- the result ---------------------------------------------------------------------------
@@ -327,7 +349,7 @@ class DrillRun:
             lost_count = await self.workload.lost_count()
             linearizable = await self.workload.linearizable()
         except RaftpiError as error:
-            self._add_event(f"✗ the writes cannot be read back: {error}")
+            self._add_event(f"✗ the writes cannot be read back: {_reason_of(error)}")
             lost_count, linearizable = -1, "undecided"
         facts = DrillResult(
             leaderless_ms=self.leadership.leaderless_us(from_us, until_us, writes_us) // 1000,
@@ -344,6 +366,7 @@ class DrillRun:
         return judge(
             facts,
             problem=self._problem,
+            unconfirmed=list(self._unconfirmed.values()),
             rogue_name=names.get(self.nodes[0], "") if self.nodes else "",
             leader_name=self._leader_at_fault.name if self._leader_at_fault else "",
         )
@@ -375,7 +398,7 @@ class DrillRun:
             await self.workload.remove()
         except RaftpiError as error:
             self._add_event(
-                f"✗ the keys raftpi/drill/… are only deleted by the next drill: {error}"
+                f"✗ the keys raftpi/drill/… are only deleted by the next drill: {_reason_of(error)}"
             )
 
     def _election_us(self) -> int:
@@ -387,6 +410,25 @@ class DrillRun:
 
     def _begin_phase(self, phase: str) -> None:
         self.phases.append((self._clock_us(), phase))
+
+
+def _outcome_text(name: str, order: FaultOrder, error: RaftpiError | None) -> str:
+    """Return what is known about the fault of one board, after its request has ended."""
+    is_kill = order.down_ms is not None
+    if error is None:
+        return f"{name} {'is killed' if is_kill else 'has the fault'}"
+    if isinstance(error, Timeout):
+        return f"{name} may {'be killed' if is_kill else 'have the fault'}: {_reason_of(error)}"
+    return f"✗ {name} {'is not killed' if is_kill else 'has no fault'}: {_reason_of(error)}"
+
+
+def _reason_of(error: RaftpiError) -> str:
+    """Return why a call failed, without the addresses and the advice that programmers get."""
+    if isinstance(error, Timeout):
+        return "no answer in time"
+    if isinstance(error, Unavailable) and error.missing:
+        return f"no {error.missing}"
+    return str(error)
 
 
 def report(run: DrillRun) -> dict[str, Any]:

@@ -70,7 +70,7 @@ const drillView = (drill, rogue, end, chooseAnother) => html`
       <progress max=${drill.duration_ms} .value=${drill.elapsed_ms} aria-label="Progress"></progress>
       ${saidView(drill.said)}
       ${drill.drill === 'rogue' && rogue ? rogueView(rogue) : ''}
-      <p><b>${formatCount(drill.acknowledged_count)}</b> writes confirmed, ${drill.failed_count} failed, ${drill.unknown_count} unknown</p>
+      <p><b>${formatCount(drill.acknowledged_count)}</b> ${drill.acknowledged_count === 1 ? 'write' : 'writes'} confirmed, ${drill.failed_count} failed, ${drill.unknown_count} unknown</p>
       ${state.cluster.can.break ? endView(drill, end) : ''}`}
   </div>`;
 
@@ -99,7 +99,7 @@ customElements.define('raft-drills', class extends PageElement {
 
   async loadCatalogue() {
     // A drill that had ended before the page was opened is not shown.
-    this.hiddenId = state.drill?.verdict && state.drill.id;
+    this.hiddenId = (state.drill?.verdict || state.drill?.phase === 'ended') && state.drill.id;
     this.isLoaded = true;
     ({ catalogue: this.catalogue = [] } = await this.send('GET', '/v1/drills'));
     this.draw();
@@ -180,9 +180,11 @@ customElements.define('raft-drills', class extends PageElement {
     if (drill?.phase === 'before') this.termBefore = now;
     if (this.error?.situation !== situation(state)) this.error = null;
     const before = this.termBefore;
-    const isShown = drill && drill.id !== this.hiddenId && (drill.verdict || drill.phase !== 'ended');
-    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.error?.text}</p>
-      ${isShown ? drillView(
+    const isShown = drill && drill.id !== this.hiddenId;
+    // A drill that ended before its fault has no result. Its last event says why.
+    const endedEarly = isShown && drill.phase === 'ended' && !drill.verdict;
+    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.error?.text ?? (endedEarly ? drill.said.at(-1) : '')}</p>
+      ${isShown && !endedEarly ? drillView(
         drill,
         // Without pre-vote, each of these pre-votes would have been an election with a new term.
         before && { term_before: before.term, term_after: now.term, term_without_pre_vote: before.term + now.preVotes - before.preVotes },

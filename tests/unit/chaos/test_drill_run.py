@@ -9,7 +9,7 @@ from raftpi.chaos.result import StatusEvent
 from raftpi.chaos.runner import DrillRun
 from raftpi.chaos.workload import DrillWorkload
 from raftpi.client.tools.status_changes import LatestStatuses
-from raftpi.errors import Refused
+from raftpi.errors import RaftpiError, Refused, Timeout, Unavailable
 from tests.support.fake_drills import FakeClient, healthy_statuses, make_status
 from tests.support.instant_loop import instantly, now_us
 
@@ -159,9 +159,71 @@ async def test_a_board_that_refuses_the_fault_ends_the_drill() -> None:
     await stage.run.execute()
     state = stage.run.state()
     assert state.phase == "ended"
-    assert "✗ chaos is off on this node" in state.said
+    assert state.said == tuple(
+        f"✗ pi{node} has no fault: chaos is off on this node" for node in (1, 2, 3)
+    )
     assert state.verdict is not None
     assert not state.verdict.passed
+    assert state.verdict.text == "No write was lost, but pi1, pi2 and pi3 did not confirm the fault"
+
+
+LATE = Timeout("node 2 at tcp://10.0.0.2:7201 did not answer within 5 s")
+ABSENT = Unavailable("no connection to node 3 at tcp://10.0.0.3:7201", missing="connection")
+
+
+def fail_on(stage: Stage, errors: dict[int, RaftpiError]) -> None:
+    """Let the requests for a fault fail on these boards."""
+    chaos = stage.client.chaos
+
+    async def failing(node: int, **how: object) -> None:
+        if node in errors:
+            raise errors[node]
+        await chaos(node, **how)
+
+    stage.client.chaos = failing
+
+
+@instantly
+async def test_a_drill_whose_requests_fail_says_what_it_did_and_waits_for_the_recovery() -> None:
+    stage = Stage(drill="restart-all", duration_s=1)
+    fail_on(stage, {2: LATE, 3: ABSENT})
+    task = asyncio.create_task(stage.run.execute())
+    await asyncio.sleep(1.1)
+    stage.sights = {node: (status, 0, False) for node, (status, _, _) in stage.sights.items()}
+    await asyncio.sleep(10)
+    assert stage.run.phase == "after"
+    stage.sights = {**healthy_statuses(uptime_us=900_000), 3: (make_status(3), 0, True)}
+    await task
+    state = stage.run.state()
+    assert state.said == (
+        "pi1 is killed",
+        "pi2 may be killed: no answer in time",
+        "✗ pi3 is not killed: no connection",
+        "pi1 is back",
+        "pi2 is back",
+    )
+    assert (state.phase, state.verdict.passed) == ("done", False)
+    assert state.verdict.text == "No write was lost, but pi3 did not confirm the fault"
+
+
+@pytest.mark.parametrize("has_arrived", [True, False])
+@pytest.mark.parametrize(
+    ("drill", "sign"), [("kill-leader", {"uptime_us": 1}), ("full-disk", {"mischief": "full"})]
+)
+@instantly
+async def test_a_fault_without_an_answer_counts_only_if_a_status_shows_it(
+    drill: str, sign: dict, has_arrived: bool
+) -> None:
+    stage = Stage(drill=drill, duration_s=1)
+    fail_on(stage, {1: LATE})
+    task = asyncio.create_task(stage.run.execute())
+    await asyncio.sleep(1.1)
+    if has_arrived:
+        stage.sights = {**stage.sights, 1: (make_status(1, **sign), 0, True)}
+    await asyncio.sleep(0.5)
+    stage.sights = healthy_statuses()
+    await task
+    assert stage.run.state().verdict.passed is has_arrived
 
 
 @instantly
