@@ -1,6 +1,7 @@
 """For whom a program writes. The history shows it beside the name of the client key."""
 
 import os
+import sys
 from contextvars import ContextVar
 from functools import lru_cache
 
@@ -10,6 +11,8 @@ ACTS_FOR: ContextVar[bytes | None] = ContextVar("acts_for", default=None)
 
 def acts_for() -> bytes:
     """Return what this thread or task declares in its commands."""
+    if sys.platform == "emscripten":
+        return b"you"  # a browser has no Unix user, and only its visitor writes and reads
     declared = ACTS_FOR.get()
     return _unix_user(os.geteuid()) if declared is None else declared
 
@@ -26,9 +29,9 @@ def _name_of(uid: int) -> str:
     A service with DynamicUser=yes is not in /etc/passwd, but systemd sets $USER. The account comes
     first, because $USER stays the same when a program changes its user.
     """
-    try:
-        import pwd
+    import pwd  # a browser lacks it
 
+    try:
         return pwd.getpwuid(uid).pw_name
-    except (ImportError, KeyError):  # a browser has no users, and a container may have no names
+    except KeyError:  # a container may have no names
         return os.environ.get("USER") or str(uid)

@@ -124,7 +124,7 @@ def change_a_key_and_put_it_back(page) -> None:
     editor.press("Save")
     expect(editor.button("mode")).to_have_text("boost")
     editor.open("mode")
-    expect(editor.author).to_have_text(re.compile(r"Changed by .* today at \d\d:\d\d\.$"))
+    expect(editor.author).to_have_text(re.compile(r"Changed by you today at \d\d:\d\d\.$"))
     editor.earlier.get_by_role("button", name="eco").click()
     editor.press("Save")
     expect(editor.button("mode")).to_have_text("eco")

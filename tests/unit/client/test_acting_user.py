@@ -2,6 +2,7 @@
 
 import os
 import pwd
+import sys
 
 import pytest
 
@@ -28,3 +29,11 @@ def test_a_program_acts_for_the_caller_of_sudo_or_its_user(monkeypatch, uid, env
     monkeypatch.setattr(pwd, "getpwuid", ACCOUNTS.__getitem__)
     monkeypatch.setattr(acting_user, "_unix_user", acting_user._unix_user.__wrapped__)
     assert acting_user.acts_for() == expected
+
+
+def test_in_a_browser_a_program_acts_for_the_visitor(monkeypatch):
+    with monkeypatch.context() as browser:
+        browser.setattr(sys, "platform", "emscripten")
+        browser.delattr(os, "geteuid")
+        declared = acting_user.acts_for()
+    assert declared == b"you"
