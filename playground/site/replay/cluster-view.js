@@ -9,6 +9,8 @@ import { isOff, labelsOf, ledOf, newestLeader, nodesAt, roleOf } from './node.js
 const WIDTH = 132;
 const HEIGHT = 100;
 const MESSAGE_SIZE = 6;
+// From a link to the centres of its messages. They leave the line free, so that it can be clicked.
+const MESSAGE_OFFSET = 4.2;
 // The longest role label of drawing.css, in radii from the node's centre.
 const LABEL = { halfWidth: 1.25, top: 0.62, bottom: 1 };
 // A full ring is the longest election timeout of the profile "wired". So the shortest ring expires first.
@@ -58,7 +60,7 @@ function clearanceOf(radius, angle, right) {
 function wayOf({ centres, radius }, from, to, isMessage = false) {
   const [a, b] = [centres.get(from), centres.get(to)];
   const angle = Math.atan2(b.y - a.y, b.x - a.x);
-  const right = isMessage ? MESSAGE_SIZE / 2 : 0;
+  const right = isMessage ? MESSAGE_OFFSET : 0;
   const [start, end] = isMessage ? [clearanceOf(radius, angle, right), clearanceOf(radius, angle + Math.PI, -right)] : [radius, radius];
   const length = Math.hypot(b.x - a.x, b.y - a.y) - start - end;
   return { angle, length, at: (part) => pointOf(a, angle, start + part * length, right) };
@@ -178,8 +180,8 @@ function messageViews(scene) {
 function messageButton({ recording, selected, onSelect }, { message, isLost }, { x, y }, angle) {
   const label = [`${message.kind} ${routeOf(recording, message)}`, answerOf(message).word, isLost && 'lost'].filter(Boolean).join(', ');
   return html`<button data-message=${message.id} aria-label=${label} aria-expanded=${selected?.message === message.id}
-    style="transform:translate(${units(x)},${units(y)})" @click=${() => onSelect?.({ message: message.id })}>
-    <i class="arrow" style="rotate:${angle.toFixed(4)}rad"></i>${symbolView(message, isLost)}</button>`;
+    style="transform:translate(${units(x)},${units(y)});--angle:${angle.toFixed(4)}rad" @click=${() => onSelect?.({ message: message.id })}>
+    <i class="arrow"></i>${symbolView(message, isLost)}</button>`;
 }
 
 // ---------------------------------------------------------------------------------------------

@@ -232,7 +232,7 @@ function runView(player) {
   // In a recording, only a message has something to show.
   const onSelect = (selected) => (live || 'message' in selected) && selection.open(selected);
   return html`<main class="run" ?inert=${state.isOpening} data-busy=${player.isBusy} ?data-live=${live} ?data-lesson=${live?.lesson}
-    ?data-left-lesson=${live?.leftLesson} ?data-task=${live?.isTask} data-introduced=${introduced ?? 'all'} data-unexplained=${unexplainedWords(player).join(' ')}>
+    ?data-first-lesson=${live?.lesson?.introduced.length} ?data-left-lesson=${live?.leftLesson} ?data-task=${live?.isTask} data-introduced=${introduced ?? 'all'} data-unexplained=${unexplainedWords(player).join(' ')}>
     ${introduced ? html`<div class="sentence"><h1 tabindex="-1">How computers agree</h1></div>` : sentenceView(player, state.note)}
     <div class="side">${live ? lessonView(player) : ''}
       <section class="logs panel" aria-label="Logs" style="--node-count:${nodesAt(moment).length}">${logGridView(moment)}</section>${journalView(player)}</div>

@@ -81,12 +81,29 @@ def test_the_first_screen_has_no_word_that_is_explained_later(live, size):
     assert not re.search("log|entr|commit|majority", live.page.inner_text("body").lower())
     live.button("Next").click()
     expect(live.page.get_by_role("region", name="Logs")).to_be_visible()
-    expect(live.sentence).to_contain_text("pi1 commits entry 2")
+    unexplained = "memory|disk|candidate|write|add a|next election|skip|link|save|journal"
+    assert re.findall(unexplained, live.page.inner_text("body").lower()) == []
+    live.button("Next").click()
+    expect(live.page.locator(".logs .legend")).to_be_visible()
+    expect(live.page.locator(".cluster .legend").first).to_be_hidden()
+    live.button("Next").click()
+    expect(live.page.locator(".cluster .legend").first).to_be_visible()
+    expect(live.sentence).to_contain_text("pi3")
+
+
+@pytest.mark.parametrize("size", [PHONE, PROJECTOR])
+def test_a_paused_message_and_its_link_can_both_be_clicked(live, size):
+    open_at(live, "figure-2", 5, size)
+    messages = live.page.locator("[data-message]").all()
+    assert len(messages) == 4
+    for part in (*messages, *(live.page.locator(f"[data-link='{to}']") for to in ("2-3", "3-4"))):
+        assert part.evaluate(IS_ON_TOP)
 
 
 @pytest.mark.parametrize("name", soak_except(["figure-2", "election", "write"], LESSONS))
 def test_the_page_shows_no_word_before_a_caption_has_had_it(live, name):
     words = "figure 2|match|next index|pre-vote|pre-candidate|snapshot|seed|trace|sync|quorum"
+    words += "|cluster|member|voter|board"
     earlier = list(LESSONS)[: list(LESSONS).index(name)]
     told = " ".join(text for one in earlier for _, text in played(one)[1])
     live.page.set_viewport_size(PROJECTOR)
@@ -109,7 +126,8 @@ def test_the_controls_cover_no_log_in_a_task(live, name):
 def test_the_glossary_is_linked(live):
     with live.page.expect_popup() as popup:
         live.page.get_by_role("link", name="Glossary").click()
-    expect(popup.value.get_by_role("cell", name="quorum", exact=True)).to_be_attached()
+    for word in ("cluster", "board", "leader", "no-op", "quorum"):
+        expect(popup.value.get_by_role("cell", name=word, exact=True)).to_be_attached()
     popup.value.close()
 
 

@@ -79,6 +79,6 @@ LESSON = Lesson(
     explains={"pre-vote": 3},
     difference=(
         "Figure 2 has no pre-vote: a node becomes a candidate at once. raftpi asks first (Raft "
-        "thesis §9.6), and its voters refuse while they hear a leader."
+        "thesis §9.6), and the other nodes refuse while they hear a leader."
     ),
 )

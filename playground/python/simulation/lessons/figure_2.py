@@ -22,10 +22,10 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("figure-2 on")
     elect_pi1(run)
     yield (
-        "A computer can fail, so five computers, the nodes pi1 to pi5, keep the same data. They "
-        "must agree on every change and on its order, or one would say that the heating is on, and "
-        "another that it is off. So they elect a leader, which decides the order. The others are "
-        "its followers. The rules for this are called Raft, and were published in the Raft paper."
+        "A computer can fail, so a cluster of five computers, the nodes pi1 to pi5, keeps the same "
+        "data. They must agree on the order of all changes, or one would say that the heating is "
+        "on, and another that it is off. So they elect a leader, which decides the order. The "
+        "others are its followers. The rules for this are called Raft, and are in the Raft paper."
     )
     run.run_to(run.now_us + 500)
     yield (
@@ -38,10 +38,15 @@ def script(run: LiveRun) -> Iterator[str]:
     yield (
         "Each node lists the changes in its log, a row of the grid. Each entry has a number, its "
         "index, above its column. The large number in it is its term. Entry 1 (config) names the "
-        "nodes. Entry 2 (no-op) is empty. An entry is committed, and so final, when more than half "
-        "of the nodes, a majority or quorum, have written it to disk with a sync."
+        "members: the nodes that belong to the cluster. Entry 2 (no-op) is empty."
     )
-    run.run_to(run.now_us + 250)
+    run.run_to(run.now_us + 125)
+    yield (
+        "A new entry is at first only in memory, where a power cut would erase it. So a node "
+        "writes it to disk, and waits until it is there: this is a sync. An entry is committed, "
+        "and so final, when more than half of the nodes, a majority or quorum, have it on disk."
+    )
+    run.run_to(run.now_us + 125)
     run.act("timeout 3")
     yield (
         "We let the timer of pi3 expire, as if no heartbeat had come. pi3 becomes a candidate, a "
@@ -68,7 +73,8 @@ def script(run: LiveRun) -> Iterator[str]:
     wait_for_commit(run, (3, *VOTERS), 3)
     yield (
         "All follow pi3. Remember: a newer term ends the older one, and a majority of the votes "
-        "makes a leader. These rules are listed in Figure 2 (Raft paper §5.2)."
+        "makes a leader. These rules are listed in Figure 2 (Raft paper §5.2). The nodes run "
+        "raftpi, a program for boards: small computers like the Raspberry Pi."
     )
 
 
@@ -82,10 +88,10 @@ LESSON = Lesson(
         actions="Choose the next leader: click a follower, let its timer expire, and press Play.",
         result="The node that you chose becomes the leader of term 4, and all others follow it.",
     ),
-    introduced=("nodes", "terms"),
-    explains={"figure-2": 8},
+    introduced=("nodes", "terms", "logs", "commits"),
+    explains={"figure-2": 9},
     difference=(
-        "This lesson has the elections of Figure 2. On boards pi1 would stay the leader: a node "
+        "This lesson has the elections of Figure 2. On boards, pi1 would stay the leader: a node "
         "that hears a leader gives no vote (Raft paper §6)."
     ),
 )

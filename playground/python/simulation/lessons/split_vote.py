@@ -16,9 +16,9 @@ def script(run: LiveRun) -> Iterator[str]:
     run.act("power 5")
     run.act("pre-vote off")
     yield (
-        "There is no leader yet, and pi5 is off. A candidate still needs 3 of 5 votes. Pre-vote is "
-        "switched off here, as in the paper: raftpi adds a rule to it that lets one of two nodes "
-        "go first."
+        "There is no leader yet, and pi5 is off. A candidate still needs 3 of 5 votes. This lesson "
+        "shows what happens when two nodes want to lead at once. Pre-vote would usually let one of "
+        "them go first, so it is switched off here."
     )
     run.run_to(run.now_us + 20_000)
     run.act("timeout 1")

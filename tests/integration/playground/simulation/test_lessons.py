@@ -29,6 +29,10 @@ RELEASED_DIGESTS = {
 
 EXPLANATIONS = {
     "node": "five computers, the nodes",
+    "cluster": "a cluster of five computers",
+    "member": "the members: the nodes that belong to the cluster",
+    "raftpi": "The nodes run raftpi, a program for",
+    "board": "boards: small computers like the Raspberry Pi",
     "leader": "a leader, which decides the order",
     "follower": "The others are its followers",
     "Raft": "The rules for this are called Raft",
@@ -42,7 +46,7 @@ EXPLANATIONS = {
     "commit": "committed, and so final, when",
     "majority": "more than half of the nodes, a majority",
     "quorum": "a majority or quorum",
-    "sync": "written it to disk with a sync",
+    "sync": "waits until it is there: this is a sync",
     "Figure 2": "These rules are listed in Figure 2",
     "pre-candidate": "it changes no term, and pi2 is only a pre-candidate",
     "candidate": "a candidate, a node that wants to lead",
@@ -110,7 +114,7 @@ def test_a_script_fails_if_its_condition_does_not_come():
 
 def test_figure_2():
     assert next(iter(LESSONS)) == "figure-2"
-    why, start, logs, expired, asked, voted, elected, end = moments("figure-2")
+    why, start, logs, committed, expired, asked, voted, elected, end = moments("figure-2")
 
     assert why.says("five computers", "must agree", "elect a leader")
     assert why.each("leader") == dict.fromkeys(ALL, 1)
@@ -119,9 +123,13 @@ def test_figure_2():
     assert start.each("voted_for") == dict.fromkeys(ALL, 1)
     assert start.leaders() == start.after("figure-2 off", "timeout 3").leaders() == {1: 2}
 
-    assert logs.says("Entry 1 (config)", "Entry 2 (no-op)", "is committed")
+    assert logs.says("Entry 1 (config)", "Entry 2 (no-op)")
     assert all(logs.log(node) == FIRST_ENTRIES for node in ALL)
-    assert logs.each("commit_index") == dict.fromkeys(ALL, 2)
+
+    assert committed.says("is committed", "have it on disk")
+    assert (
+        committed.each("commit_index") == committed.each("durable_index") == dict.fromkeys(ALL, 2)
+    )
 
     assert expired.says("pi3 becomes a candidate", "begins term 3, and votes for itself")
     assert [expired.nodes[3][name] for name in ("role", "term", "voted_for")] == ["candidate", 3, 3]
@@ -238,7 +246,7 @@ def test_write():
 def test_split_vote():
     start, candidates, voted, tie, retry, end = moments("split-vote")
 
-    assert start.says("no leader yet", "pi5 is off", "3 of 5", "switched off", "raftpi adds a rule")
+    assert start.says("no leader yet", "pi5 is off", "3 of 5", "switched off", "go first")
     assert start.each("role") == dict.fromkeys(ALL[:4], "follower")
     assert start.nodes[1]["voters"] == list(ALL)
     assert not start.has_pre_vote
