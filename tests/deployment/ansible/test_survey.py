@@ -154,7 +154,7 @@ def test_a_missing_command_has_no_output() -> None:
 
 @pytest.mark.parametrize("method", ["auto", "shared"])
 def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method):
-    wifi = "yes\n802-11-wireless\nwlan0\n"
+    wifi = "yes\n802-11-wireless\nwlan0\n\n"
     printed = {"show": "home::a\nother::b\n", "home": f"{wifi}auto", "other": wifi + method}
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert survey.fallbacks() == {"has_second_profile": True, "has_fallback_profile": False}
@@ -163,19 +163,21 @@ def test_a_second_wifi_profile_is_no_fallback_for_the_cable(monkeypatch, method)
 @pytest.mark.parametrize(
     ("active", "other", "is_fallback"),
     [
-        ("eth0", "usb0\nshared", False),
-        ("", "usb0\nshared", False),
-        ("eth0", "eth1\nmanual", False),
-        ("eth0", "eth0\nmanual", True),
-        ("eth0", "\nmanual", True),
-        ("", "end0\nmanual", True),
+        ("eth0", "usb0\n\nshared", False),
+        ("", "usb0\n\nshared", False),
+        ("", "usbecm0\nusb0", False),
+        ("", "eth0\nbr0", True),
+        ("eth0", "eth1\n\nmanual", False),
+        ("eth0", "eth0\n\nmanual", True),
+        ("eth0", "\n\nmanual", True),
+        ("", "end0\n\nmanual", True),
     ],
 )
 def test_a_profile_of_another_device_is_no_fallback(monkeypatch, active, other, is_fallback):
     cable = "yes\n802-3-ethernet\n"
     listed = f"dhcp:{active}:Wired connection 1\nother::raftpi-fallback\ncopy::raftpi-eth0\n"
-    printed = {"show": listed, "dhcp": f"{cable}\nauto", "other": cable + other}
-    printed["copy"] = f"{cable}eth0\nmanual"
+    printed = {"show": listed, "dhcp": f"{cable}\n\nauto", "other": cable + other}
+    printed["copy"] = f"{cable}eth0\n\nmanual"
     monkeypatch.setattr(survey, "output", lambda *words: printed[words[-1]])
     assert set(survey.fallbacks().values()) == {is_fallback}
 
