@@ -12,6 +12,7 @@ from raftpi.coordination import RESERVED_PREFIX, KeyChange
 from raftpi.errors import DirectoryRefused, RaftpiError, UsageError
 from raftpi.fsck.held_state import read_held_state
 from raftpi.recovery.backup_file import KeyFile
+from raftpi.recovery.key_documents import UnclearInput
 from raftpi.recovery.presence import Presence
 from raftpi.status import NodeStatus
 from raftpi.storage.real_disk import RealDisk
@@ -29,7 +30,13 @@ class OldRecords:
 
     def read_export(self, source: KeyFile, name: str) -> None:
         """Read a file with such keys. Raises UsageError, and what `KeyFile.items` does."""
-        items = [one for one in source.items() if one.key.startswith(RESERVED_PREFIX)]
+        try:
+            items = [one for one in source.items() if one.key.startswith(RESERVED_PREFIX)]
+        except UnclearInput as error:  # its advice names options of `import`
+            raise UsageError(
+                f"{name} is no complete export. Make the file with `raftpi export one-board/`. "
+                "Nothing was changed"
+            ) from error
         if not items:  # a failed export leaves an empty file
             raise UsageError(
                 f"{name} has no key below one-board/. Export them again, or leave this file out if "

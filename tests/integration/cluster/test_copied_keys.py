@@ -232,6 +232,10 @@ def test_a_restore_on_a_new_card_keeps_the_stops_of_another_board(two, monkeypat
         Path("stops").touch()  # as after an export that has failed
         assert main(words) == 2
         assert "stops has no key below one-board/" in "".join(capsys.readouterr())
+        Path("stops").write_text('{"key": "a", "value": "", "revision": 1, "leased": true}')
+        assert main(words) == 2
+        printed = "".join(capsys.readouterr())
+        assert ("raftpi export one-board/" in printed, "--skip" in printed) == (True, False)
         Path("stops").write_text(exported)
     if source == "directory":
         words[-2:] = ["--dir", str(two.cluster.directory)]
