@@ -2,6 +2,7 @@
 # Replaces all keys of the cluster by those of a backup (`raftpi backup`) on this computer. Locks are
 # not restored. To restore single keys while the cluster works, use `raftpi restore FILE --prefix`.
 # It installs boards with a new SD card first, and starts nothing on them before the keys are there.
+# After an interruption, run it again. If it had taken the keys of this backup, it keeps newer writes.
 #   ansible-playbook restore.yml -e raftpi_backup_file=FILE -e raftpi_replace_all_keys=true
 - name: Restore a backup
   hosts: raftpi
@@ -13,6 +14,11 @@
       ansible.builtin.include_role:
         name: raftpi
         tasks_from: recover/check_restore
+
+    - name: Look for an unfinished restore of this backup
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: recover/find_restored_boards
 
     - name: Install what is missing
       ansible.builtin.include_role:

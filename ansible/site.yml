@@ -64,11 +64,10 @@
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
     - name: Delete what a restore has left
-      ansible.builtin.file:
-        path: "{{ item }}"
-        state: absent
-      loop: "{{ ['/opt/raftpi/restore', '/opt/raftpi/restoring'] | select('in', raftpi_survey.paths) | list }}"
-      when: "'/opt/raftpi/restoring' in raftpi_survey.paths"
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: recover/end_restore
+      when: raftpi_survey | raftpi_is_marked
 
     - name: Write all changes to the SD card
       ansible.builtin.include_role:

@@ -13,7 +13,6 @@ for interface in /sys/class/net/*; do
 done
 systemctl list-jobs --no-legend | grep -q ' cloud-' && echo "first_boot=yes"
 [ -e /etc/raftpi/raftpi.toml ] && echo "installed=yes"
-[ -e /etc/systemd/system/raftpi.service ] && [ ! -e /opt/raftpi/restoring ] || echo "incomplete=yes"
 systemctl -q is-active avahi-daemon && grep -q '^hosts:.*mdns' /etc/nsswitch.conf && echo "mdns=yes"
 command -v sudo >/dev/null && echo "sudo=yes"
 # nss-mdns first waits for the name server, which may be silent. The second try is for a slow one.

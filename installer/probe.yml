@@ -16,6 +16,7 @@
 
     - name: Collect facts
       ansible.builtin.raw: >-
+        sh -c {{ lookup('ansible.builtin.file', playbook_dir ~ '/../ansible/roles/raftpi/files/restore_mark.sh') | quote }} sh look;
         sh -c {{ lookup('ansible.builtin.file', 'probe.sh') | quote }} sh
         {{ groups['raftpi'] | map('extract', hostvars, 'probe_address') | map('quote') | join(' ') }}
       vars:

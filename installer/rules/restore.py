@@ -1,14 +1,19 @@
 """The rules of restore.yml."""
 
+import hashlib
 import json
 import re
 from collections.abc import Collection, Mapping
+from pathlib import Path
 from typing import Any
+
+from installer.rules.cluster import cannot_tell_error, directories_in
 
 Table = Mapping[str, Any]
 
-# A restore that installs boards creates it first. site.yml deletes it when the services are set up.
+# A restore is unfinished while a board has this mark. The role's files/restore_mark.sh writes it.
 MARK = "/opt/raftpi/restoring"
+ONLY_KEYS = f"{MARK}/only-keys"
 UNFINISHED = """\
 A restore has begun on these boards, and is not finished. Run it again:
     make boards-restore raftpi_backup_file=FILE raftpi_replace_all_keys=true
@@ -20,18 +25,66 @@ ENDED_STOPS = (
 )
 
 
+def is_marked(survey: Table) -> bool:
+    """Return whether this board is part of an unfinished restore."""
+    return MARK in survey["paths"]
+
+
 def is_restoring(surveys: Collection[Table]) -> bool:
     """Return whether a restore has installed boards, and their services are not set up yet."""
-    return any(MARK in survey["paths"] for survey in surveys)
+    return any(is_marked(survey) and ONLY_KEYS not in survey["paths"] for survey in surveys)
 
 
 def unfinished_lines(surveys: Collection[Table], has_leader: bool) -> list[str]:
     """Return why only a restore may go on, or [].
 
-    Any other run would start the daemons without data, which may then create an empty cluster.
+    Any other run would start the daemons without data. Those of 0.11.0 would create an empty
+    cluster, and later ones would wait in vain.
     """
     lacks_data = not has_leader and not all(survey["has_data"] for survey in surveys)
     return UNFINISHED.splitlines() if lacks_data and is_restoring(surveys) else []
+
+
+def backup_checksum(path: str) -> str:
+    """Return the SHA-256 of a file on this computer. Raises OSError."""
+    with Path(path).open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def marks(hosts: Collection[str], hostvars: Table) -> dict[str, str]:
+    """Return the note of each marked host, from the facts that it has stored in _raftpi_probe.
+
+    A note has the checksum of a backup and the id of the cluster that was made from it. It is ""
+    before the keys are taken, and in a mark of 0.11.0.
+    """
+    facts = {host: hostvars[host]["_raftpi_probe"].get("stdout", "") for host in hosts}
+    return {host: note for host in hosts for note in re.findall("(?m)^restoring=(.*)", facts[host])}
+
+
+def noted_clusters(notes: Mapping[str, str], checksum: str) -> list[str]:
+    """Return the ids of the clusters that an unfinished restore has made from this backup."""
+    parts = (note.partition(" ") for note in notes.values())
+    return sorted({cluster_id for noted, _, cluster_id in parts if noted == checksum})
+
+
+def restored_hosts(notes: Mapping[str, str], checksum: str, hostvars: Table) -> list[str]:
+    """Return the hosts with whose data a restore of this backup continues, or [] to start anew.
+
+    Their cluster was made from this backup, and is the newest one on the marked boards: another
+    restore may have replaced it without getting as far as its note. The boards have stored the
+    result of `raftpi recover --json` in _raftpi_stored_data.
+    """
+    held = {
+        host: found
+        for host in notes
+        for found in directories_in(hostvars[host]["_raftpi_stored_data"])
+    }
+    if not held:
+        return []
+    newest = max(held.values(), key=lambda one: one["last_index"])["cluster_id"]
+    if newest not in noted_clusters(notes, checksum):
+        return []
+    return [host for host, found in held.items() if found["cluster_id"] == newest]
 
 
 def restored_lines(made: Table) -> list[str]:
@@ -70,13 +123,7 @@ def unread_stops_error(boards: Collection[Table], hostvars: Table, lost: Collect
         stops = hostvars[one["host"]].get("_raftpi_stored_stops", {})
         if data.get("rc") == 0 and stops.get("rc") != 0 and one["name"] not in lost:
             reasons[one["name"]] = stops.get("stderr") or stops.get("msg") or "no answer"
-    if not reasons:
-        return ""
-    listed = ", ".join(f"{name} ({reason})" for name, reason in reasons.items())
-    return (
-        f"cannot tell which services and jobs are stopped on {listed}. Repair this, or give that "
-        f"data up with -e raftpi_lost={','.join([*lost, *reasons])}"
-    )
+    return cannot_tell_error("which services and jobs are stopped", reasons, lost)
 
 
 def damaged_stops_lines(boards: Collection[Table], hostvars: Table) -> list[str]:

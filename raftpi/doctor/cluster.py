@@ -9,6 +9,7 @@ from raftpi.config.file import Config
 from raftpi.doctor.finding import CheckResult, Severity, advice, ok, problem, unknown
 from raftpi.doctor.network import ClusterSurvey
 from raftpi.doctor.own_address import ADDRESS_NAME
+from raftpi.doctor.restore import RESTORE_NAME
 from raftpi.health.cluster_health import assess
 from raftpi.health.leader import leader_with_quorum
 from raftpi.health.problem import Problem
@@ -75,6 +76,8 @@ def _health(
 
 
 def _daemon_remedy(shown: Sequence[CheckResult], stopped_units: Sequence[str]) -> str:
+    if any(result.name == RESTORE_NAME for result in shown):
+        return f"see `{RESTORE_NAME}`"
     advised = {result.name for result in shown if result.severity is Severity.ADVICE}
     if ADDRESS_NAME in advised:
         return f"see `{ADDRESS_NAME}`"

@@ -37,6 +37,7 @@ from raftpi.doctor.network import (
     worst_delay_us,
 )
 from raftpi.doctor.own_address import check_own_address, check_own_host_name
+from raftpi.doctor.restore import check_restore
 from raftpi.doctor.software import check_configuration, check_journal, check_keys, check_packages
 from raftpi.doctor.strip import check_strip
 from raftpi.doctor.units import stopped_units
@@ -64,7 +65,7 @@ class NetworkFacts:
 def examine(config_path: Path, board: HostSystem) -> list[CheckResult]:
     """Run all checks; this takes less than ten seconds."""
     result, config = check_configuration(config_path)
-    results = [result, check_packages(board)]
+    results = [result, *check_restore(config_path), check_packages(board)]
     processor_us = measure_processor_us(_clock_us)
     results.append(judge_processor(processor_us))
     syncs: Latencies | None = None

@@ -52,16 +52,19 @@ class Bootstrap:
         now_us: int,
         lease_reads: bool = False,
         may_found: bool = True,
+        no_cluster_text: str = NO_CLUSTER,
     ) -> None:
         """Start without knowing any other node.
 
         `initial_members` are the (node id, name) of all nodes in the configuration file, including
-        this one. Without `may_found`, the node only joins a cluster that exists.
+        this one. Without `may_found`, the node only joins a cluster that exists, and its `problem`
+        is `no_cluster_text` while it finds none.
         """
         self.founded: Configuration | None = None
         self.lost_memory = False
         self.feature_level = 0
         self.may_found = may_found
+        self._no_cluster_text = no_cluster_text
         # The id of an existing cluster or 0, and the nodes that reported it: replica id -> node id.
         self.cluster_id = 0
         self.reporting_nodes: dict[int, int] = {}
@@ -89,7 +92,7 @@ class Bootstrap:
     def problem(self) -> str:
         """Why this node cannot go on without a person, as an error message, or ""."""
         if not self.may_found:
-            return NO_CLUSTER if self.finds_no_cluster else ""
+            return self._no_cluster_text if self.finds_no_cluster else ""
         different = [
             hello.name
             for node_id, hello in sorted(self._hellos.items())
@@ -105,7 +108,8 @@ class Bootstrap:
         if undecided and self._is_overdue and not self.missing:
             return (
                 f"cannot create the cluster without {', '.join(undecided)}: there, "
-                'cluster.initial_state is "existing", or not all other nodes can be reached'
+                'cluster.initial_state is "existing", a restore is not finished, or not all other '
+                "nodes can be reached"
             )
         return ""
 

@@ -144,7 +144,8 @@ def restore(site):
     saved = site.confirmed.read_text()
     yield RESTORE
     assert "later" not in site.stored_keys()
-    assert site.stored_keys().isdisjoint(site.confirmed_before_last_run - set(saved.split()))
+    if "this continues that restore" not in site.log():
+        assert site.stored_keys().isdisjoint(site.confirmed_before_last_run - set(saved.split()))
     # From the first write that the new cluster has on, none may be missing.
     stored = site.stored_keys()
     later = site.confirmed.read_text().removeprefix(saved).split()
@@ -187,7 +188,7 @@ TASKS = {
     "remove_key": Task(remove_key, 4),
     "drop_service": Task(drop_service, 3),
     "add_service": Task(add_service, 6, needs=("install", "drop_service")),
-    "restore": Task(restore, 8, makes_cluster=True),
+    "restore": Task(restore, 11, makes_cluster=True),
     "timing": Task(timing, 13),
     "recover": Task(recover, 3, makes_cluster=True),
 }

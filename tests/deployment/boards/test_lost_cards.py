@@ -19,6 +19,7 @@ from tests.deployment.boards.repair_steps import assert_names, edit_inventory, i
 from tests.deployment.boards.second_week import COMMIT, RAFTPI, from_page
 from tests.deployment.boards.services import DAEMON
 from tests.deployment.boards.test_removal import TOKENS, group_of, token_works, wait_for_access
+from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
@@ -48,6 +49,8 @@ OTHER_TASKS = f"""
 TASKS = USE_REPOSITORY + BROKER_TASKS + "\n" + block("yaml", "thermostat/tasks.yml") + OTHER_TASKS
 RESTORE = from_page("BACKUP.md", "make boards-restore")
 IN_NEW_CLONE = "cd ~/new\n"
+RESTORE_OTHER = RESTORE.replace("keys.jsonl.gz", "other.jsonl.gz")
+UNFINISHED, CONTINUES = "a restore is not finished", "this continues that restore"
 NEW_KEYS = "other computers and devices need the new trusted.toml"
 
 
@@ -130,6 +133,32 @@ def assert_is_complete(laptop):
     for board in BOARDS:
         assert board.run("systemctl", "is-enabled", DAEMON).strip() == "enabled"
         assert not list(board.path("/opt/raftpi").glob("restor*"))
+    assert UNFINISHED not in on_first("status", "--check")
+
+
+def interrupt(laptop, command, moment):
+    """Press Ctrl-C when the command has printed `moment`, and return what it has printed."""
+    with laptop.start(command) as terminal:
+        terminal.wait_for(moment, 900)
+        terminal.type("\x03")
+        assert terminal.finish() != 0
+        return terminal.text
+
+
+def on_first(*words):
+    """Return what raftpi prints on the first board. The laptop may lack the new node keys."""
+    return BOARDS[0].attempt("raftpi", *words).stdout
+
+
+def assert_is_reported_as_unfinished():
+    wait_until(lambda: UNFINISHED in on_first("status", "--check"), "it is reported", 30, poll_s=1)
+    assert on_first("doctor").count(UNFINISHED) == 1
+
+
+def assert_the_cron_line_works(laptop):
+    (line,) = blocks("docs/BACKUP.md", "text", "0 12 * * *")
+    command = line.removeprefix("0 12 * * *")
+    assert " keys of revision " in laptop.run(f"mkdir -p ~/backups; cd; {command}")
 
 
 def test_a_removal_survives_a_new_card_and_an_outdated_inventory(household):
@@ -168,31 +197,52 @@ def test_a_removal_survives_a_new_card_and_an_outdated_inventory(household):
     inventory_of(household).write_text(newest.replace(", visitor", ""))
 
 
-def test_a_restore_installs_one_new_card_beside_old_boards(household):
+def test_a_restore_installs_one_new_card_and_make_boards_finishes_it(household):
     laptop, first = household.laptop, BOARDS[0]
     laptop.run(f"{RAFTPI} put later junk")
     household.write_card(first)
-    print(laptop.run(f"ssh-keygen -R {first.name}.local\n{RESTORE}"))
+    print(interrupt(laptop, f"ssh-keygen -R {first.name}.local\n{RESTORE}", "Step 2 of 5"))
+    assert NEW_KEYS in left_to_do(laptop.run("make boards YES=1"))
     assert laptop.run(f"{RAFTPI} get {KEY} 2>/dev/null").strip() == "21"
     assert "later" not in laptop.run(f"{RAFTPI} list")
     assert_is_complete(laptop)
     assert first.path("/etc/systemd/system/thermostat.service").exists()
 
 
-def test_an_interrupted_restore_is_followed_by_either_command(household):
+def test_an_interrupted_restore_is_reported_and_continues_only_with_its_backup(household):
     laptop = household.laptop
+    laptop.run(f"{RAFTPI} put other saved; {RAFTPI} backup ~/other.jsonl.gz")
     lose_all_cards(household)
     with observed():
         assert_names(laptop.answer("make boards", "n"), "make boards-restore", "No board was")
-        for moment in ("has the program", "has the data"):
-            with laptop.start(RESTORE) as terminal:
-                terminal.wait_for(moment, 900)
-                terminal.type("\x03")
-                assert terminal.finish() != 0
-            if moment == "has the program":
-                assert_names(laptop.run("make boards YES=1", fails=True), "A restore has begun")
-                assert_nothing_is_started()
-        assert NEW_KEYS in left_to_do(laptop.run("make boards YES=1"))
+        interrupt(laptop, RESTORE, "has the program")
+        assert_names(laptop.run("make boards YES=1", fails=True), "A restore has begun")
+        assert_nothing_is_started()
+
+        interrupt(laptop, RESTORE, "has the data")
+        assert_is_reported_as_unfinished()
+        BOARDS[0].run("raftpi", "put", "junk", "later")
+        assert CONTINUES not in interrupt(laptop, RESTORE_OTHER, "has the data")
+        assert (on_first("get", "junk"), on_first("get", "other").strip()) == ("", "saved")
+
+        BOARDS[0].run("raftpi", "put", "other", "newer")
+        printed = laptop.run(RESTORE_OTHER)
+        assert NEW_KEYS in left_to_do(printed)
+        assert (CONTINUES in printed, UNFINISHED in printed) == (True, False)
+    assert on_first("get", "other").strip() == "newer"
+    assert_is_complete(laptop)
+    assert_the_cron_line_works(laptop)
+
+
+def test_a_restore_that_installs_nothing_begins_anew_and_then_continues(household):
+    laptop = household.laptop
+    assert CONTINUES not in interrupt(laptop, RESTORE_OTHER, "has the data")
+    assert on_first("get", "other").strip() == "saved"
+    assert_is_reported_as_unfinished()
+    BOARDS[0].run("raftpi", "put", "other", "newer")
+    printed = laptop.run(RESTORE_OTHER)
+    assert (CONTINUES in printed, "Step 2 of 5" in printed) == (True, False)
+    assert on_first("get", "other").strip() == "newer"
     assert_is_complete(laptop)
 
 
@@ -220,6 +270,7 @@ def test_one_command_in_a_new_clone_restores_the_home(household):
         assert_names(printed, "taken from", "Step 5 of 5")
         assert_names(left_to_do(printed), NEW_KEYS, "thermostat: files do not move")
     assert_is_complete(laptop)
+    assert_the_cron_line_works(laptop)
     left = left_to_do(laptop.run(f"{IN_NEW_CLONE}make boards"))
     assert ["thermostat: files" in line for line in left.strip().splitlines()] == [True]
     assert "changed: [pi" not in (laptop.home / "new/ansible/playbook.log").read_text()

@@ -2,7 +2,7 @@
 
 import re
 
-from raftpi.doctor import access, backups, cluster, disk, hardware, software
+from raftpi.doctor import access, backups, cluster, disk, hardware, restore, software
 from raftpi.health.cluster_health import assess
 from raftpi.health.problem_kinds import Kind, Level
 from raftpi.status import ProblemStatus
@@ -45,6 +45,7 @@ def test_the_checks_in_the_table_are_those_of_doctor():
         disk.SPACE_NAME,
         disk.SYNCS_NAME,
         hardware.POWER_NAME,
+        restore.RESTORE_NAME,
         software.CONFIGURATION_NAME,
     }
 

@@ -19,9 +19,8 @@
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: survey/find_usable_address.yml
 
-# installer/probe.sh has the same test.
 - name: Try to reach the board, and look for raftpi and an earlier restore
-  ansible.builtin.command: test -e /etc/raftpi/raftpi.toml -a -e /etc/systemd/system/raftpi.service -a ! -e /opt/raftpi/restoring
+  raftpi_shell: { cmd: "{{ raftpi_mark_command }} look" }
   register: _raftpi_probe
   changed_when: false
   failed_when: false
@@ -32,7 +31,7 @@
 - name: Determine whether boards must be installed
   ansible.builtin.set_fact:
     raftpi_reached_hosts: "{{ raftpi_reached }}"
-    raftpi_installs_boards: "{{ raftpi_reached | map('extract', hostvars, ['_raftpi_probe', 'rc']) | map('default', 0) | select('equalto', 1) | list != [] }}"
+    raftpi_installs_boards: "{{ raftpi_reached | map('extract', hostvars, ['_raftpi_probe', 'stdout']) | map('default', '') | select('search', 'incomplete=yes') | list != [] }}"
   vars:
     raftpi_reached: >-
       {{ ansible_play_hosts | map('extract', hostvars) | rejectattr('_raftpi_probe', 'unreachable') | map(attribute='inventory_hostname') | list }}
@@ -42,7 +41,7 @@
   ansible.builtin.assert:
     that: raftpi_silent_hosts == []
     fail_msg: >-
-      A board has a new SD card, so the restore needs all boards of the inventory, but {{ raftpi_silent_hosts | join(', ') }} cannot be reached.
+      The restore installs new SD cards, so it needs all boards of the inventory, but {{ raftpi_silent_hosts | join(', ') }} cannot be reached.
       If a board is lost for good, keep it off, delete it in the inventory, and name it in raftpi_lost. Nothing was changed
     quiet: true
   vars:

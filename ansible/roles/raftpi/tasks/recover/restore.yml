@@ -1,6 +1,6 @@
 ---
-# Make a new cluster with one board from a backup. Each run does so, also after an interruption:
-# nothing on a board can tell whether the keys have changed since an earlier run.
+# Make a new cluster with one board from a backup, unless raftpi_restored_hosts already have it.
+
 # Such a board may still run the old cluster.
 - name: Check that no board has failed
   ansible.builtin.assert:
@@ -29,7 +29,7 @@
       {{ (raftpi_members | selectattr('host', 'in', ansible_play_hosts) | raftpi_find_board(raftpi_board)).host | default(ansible_play_hosts[0]) }}
 
 - name: Copy the backup to this board
-  when: inventory_hostname == raftpi_restore_host
+  when: inventory_hostname == raftpi_restore_host and raftpi_restored_hosts == []
   block:
     - name: Create a directory for the backup
       ansible.builtin.file:
@@ -48,7 +48,7 @@
         mode: "0600"
 
 - name: Restore the backup
-  when: not ansible_check_mode
+  when: not ansible_check_mode and raftpi_restored_hosts == []
   # A board that could not be stopped must not just leave the play.
   any_errors_fatal: true
   vars:
@@ -99,7 +99,7 @@
       ansible.builtin.command:
         argv: >-
           {{ ['/usr/local/bin/raftpi', 'restore', '--config=/etc/raftpi/raftpi.toml', '/opt/raftpi/restore/' ~ raftpi_backup_file | basename]
-          + ['--start', '--json'] + (['--stops-from=-'] if raftpi_keeps_stops and raftpi_old_stops else [])
+          + ['--json'] + (['--stops-from=-'] if raftpi_keeps_stops and raftpi_old_stops else [])
           + raftpi_new_cluster_options + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_stored_data')
           + raftpi_lost_options + raftpi_lost | raftpi_list | raftpi_lost_options }}
         stdin: "{{ raftpi_old_stops if raftpi_keeps_stops else '' }}"
@@ -107,12 +107,6 @@
       changed_when: true
       failed_when: false
       when: inventory_hostname == raftpi_restore_host and raftpi_unread_data_error == ""
-
-    - name: Let a new first board start at each boot, now that it has the data
-      ansible.builtin.systemd_service:
-        name: raftpi
-        enabled: true
-      when: inventory_hostname == raftpi_restore_host and raftpi_is_restored and raftpi_is_new | default(false)
 
     - name: Start the boards with their old data if this has failed
       when: not raftpi_is_restored and not raftpi_is_new | default(false)
@@ -144,6 +138,13 @@
         quiet: true
       run_once: true
 
+    # Before the start, so that a repeated run replaces no write of the new cluster.
+    - name: Note which backup the keys are from
+      raftpi_shell:
+        cmd: "{{ raftpi_mark_command }} note {{ (raftpi_backup_checksum ~ ' ' ~ raftpi_made.cluster_id) | quote }} {{ raftpi_installs_boards | bool }}"
+      vars:
+        raftpi_made: "{{ hostvars[raftpi_restore_host].raftpi_restore_result.stdout | from_json }}"
+
     - name: Print what was restored
       ansible.builtin.debug:
         msg: >-
@@ -151,3 +152,12 @@
           + raftpi_members | rejectattr('host', '==', raftpi_restore_host) | list | raftpi_damaged_stops_lines(hostvars)
           + ([] if raftpi_keeps_stops else raftpi_old_stops | raftpi_ended_stops_lines) }}
       when: inventory_hostname == raftpi_restore_host
+
+- name: Start the boards that have the new cluster, also at each boot
+  ansible.builtin.systemd_service:
+    name: raftpi
+    state: started
+    enabled: true
+    no_block: true
+  when: not ansible_check_mode and inventory_hostname in (raftpi_restored_hosts or [raftpi_restore_host])
+  any_errors_fatal: true

@@ -2,18 +2,16 @@
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: survey/find_usable_address.yml
 
-# Such boards would create an empty cluster.
+# Such a board would only wait, and one with 0.11.0 would create an empty cluster.
 - name: Look for a restore that has not brought the data yet
-  raftpi_shell:
-    cmd: test -e /opt/raftpi/restoring -a ! -e {{ (raftpi_data_directory ~ '/identity') | quote }}
+  raftpi_shell: { cmd: "{{ raftpi_mark_command }} look {{ raftpi_data_directory | quote }}" }
   register: raftpi_restore_probe
   changed_when: false
-  failed_when: false
   check_mode: false
 
 - name: Check that no restore is unfinished
   ansible.builtin.assert:
-    that: raftpi_restore_probe.rc != 0
+    that: "'awaits_data=yes' not in raftpi_restore_probe.stdout_lines"
     fail_msg: "{{ inventory_hostname }} was not started, because a restore has begun and has not given it the data. Run `make boards-restore` again"
     quiet: true
 
