@@ -13,7 +13,6 @@ import pytest
 
 from tests.deployment.boards.household import BOARDS, MAKE_BOARDS, new_household
 from tests.deployment.boards.in_use import MANUAL_ADDRESS, USE_REPOSITORY
-from tests.deployment.boards.laptop import QUESTION
 from tests.deployment.boards.one_board import BROKER_TASKS, EXAMPLE, MOVE_LIMIT_S, Observer, block
 from tests.deployment.boards.repair_steps import assert_names, edit_inventory, inventory_of
 from tests.deployment.boards.second_week import COMMIT, RAFTPI, from_page
@@ -260,8 +259,8 @@ def test_one_command_in_a_new_clone_restores_the_home(household):
     damaged = re.sub(r"raftpi_backup_file=\S+", "", RESTORE)
     with observed():
         with laptop.start(IN_NEW_CLONE + damaged) as terminal:
-            terminal.wait_for(f"Do they replace .*{QUESTION}")
-            terminal.type("y\n")
+            terminal.wait_for("Type a number")
+            terminal.type("1\n")
             assert terminal.finish(900) != 0
             assert_names(terminal.text, "The backup was not restored")
         assert_names(laptop.run(f"{IN_NEW_CLONE}make boards-start", fails=True), "was not started")
