@@ -19,6 +19,7 @@ from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import has_config
 from raftpi.command import Item
+from raftpi.coordination import RECORD_PREFIXES
 from raftpi.errors import RaftpiError, UsageError
 from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
@@ -69,7 +70,10 @@ def backup(arguments: "Namespace") -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Saved:
-    """A backup that was written, with `count` keys. `earlier` has what `path` had before."""
+    """A backup that was written, with `count` keys. `earlier` has what `path` had before.
+
+    `is_bare`: see `_is_bare`.
+    """
 
     path: Path
     header: BackupHeader
@@ -77,6 +81,7 @@ class Saved:
     size_bytes: int
     left_out_count: int
     earlier: Path | None = None
+    is_bare: bool = False
 
 
 def _backup_to_stream(arguments: "Namespace", name: str, stream: IO[bytes]) -> int:
@@ -120,7 +125,7 @@ def _backup_to_directory(arguments: "Namespace", directory: Path, keep: int | No
         is_whole=_is_whole,
     )
     # All keys may have been deleted by mistake, so the newest surplus copy with keys stays.
-    if not saved.count and (last := next(filter(_has_keys, reversed(choice.surplus)), None)):
+    if saved.is_bare and (last := next(filter(_has_keys, reversed(choice.surplus)), None)):
         choice.surplus.remove(last)
     with suppress(OSError):  # the next backup tries it again
         for unfinished in forgotten_in(directory, saved.path.stat().st_mtime):
@@ -142,10 +147,16 @@ def _is_whole(path: Path) -> bool:
         return False
 
 
+def _is_bare(backup: KeyFile) -> bool:
+    """Return whether it holds only raftpi's own records, which also appear in an empty cluster."""
+    return all(item.key.startswith(RECORD_PREFIXES) for item in backup.items())
+
+
 def _has_keys(path: Path) -> bool:
     try:
         with path.open("rb") as file:
-            return KeyFile(file, str(path)).count > 0
+            source = KeyFile(file, str(path))
+            return source.header is not None and not _is_bare(source)
     except (OSError, RaftpiError):
         return False
 
@@ -188,7 +199,7 @@ def _print_result(
     if saved.earlier:
         reason = (
             "it is not an older backup of this cluster"
-            if saved.count
+            if not saved.is_bare
             else "the new one has no keys"
         )
         print_note(f"the earlier file is now {saved.earlier}, because {reason}")
@@ -246,7 +257,7 @@ def _save(
     def rename(finished: Path) -> None:
         nonlocal path, earlier
         is_new = _identity(path) != before
-        if names is None and not _may_replace(path, header, count, is_new=is_new):
+        if names is None and not _may_replace(path, header, is_bare=is_bare, is_new=is_new):
             earlier = rename_to_free(path, _names_for_earlier(path))
         path = finished.replace(path) if names is None else rename_to_free(finished, names)
 
@@ -264,7 +275,7 @@ def _save(
             with suppress(OSError):
                 # Read it from the disk if possible, not from memory.
                 drop_cached_pages(file.fileno(), 0, 0)
-            KeyFile(file, str(path))
+            is_bare = _is_bare(KeyFile(file, str(path)))
     if found.st_mode & (stat.S_IRGRP | stat.S_IROTH):
         print_note(f"other users can read {path}: its file system does not store permissions")
     return Saved(
@@ -274,6 +285,7 @@ def _save(
         size_bytes=found.st_size,
         left_out_count=len(keys.left_out),
         earlier=earlier,
+        is_bare=is_bare,
     )
 
 
@@ -286,10 +298,10 @@ def _identity(path: Path) -> tuple[int, int] | None:
     return found.st_ino, found.st_mtime_ns
 
 
-def _may_replace(path: Path, header: BackupHeader, count: int, *, is_new: bool) -> bool:
+def _may_replace(path: Path, header: BackupHeader, *, is_bare: bool, is_new: bool) -> bool:
     """Return whether a file is missing, empty, or an older whole backup of the same cluster.
 
-    A backup whose `count` of keys is 0 never replaces a backup with keys.
+    A backup that `is_bare` never replaces a backup with keys.
     `is_new`: another backup has written it during this one, so it may have a higher revision.
     """
     try:
@@ -301,7 +313,7 @@ def _may_replace(path: Path, header: BackupHeader, count: int, *, is_new: bool) 
         return False
     if old.header is None:
         return old.is_empty
-    if old.count and not count:
+    if is_bare and _has_keys(path):
         return False
     is_older = old.header.revision <= header.revision
     return old.header.cluster_id == header.cluster_id and (is_older or is_new)

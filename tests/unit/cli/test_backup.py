@@ -589,6 +589,17 @@ def test_boards_that_back_up_to_one_file_at_the_same_time_leave_one_file(
     assert (len(list(tmp_path.iterdir())), saved(path).count) == (file_count, 4)
 
 
+@pytest.mark.parametrize("words", [("keys.jsonl",), (".", "--keep", "1")])
+def test_the_records_of_raftpi_do_not_count_as_keys(client, run, tmp_path, words):
+    backup = ("backup", str(tmp_path / words[0]), *words[1:])
+    run(*backup)
+    run("delete", "--prefix", "", "--allow-empty")
+    run("put", "raftpi/devices/pi1/etc/x", "{}")
+    for _ in range(2):
+        assert run(*backup)[0] == 0
+    assert sorted(saved(one).count for one in tmp_path.iterdir()) == [1, 4]
+
+
 def test_backups_without_keys_push_out_no_copy_with_keys(client, run, tmp_path):
     run("backup", str(tmp_path), "--keep", "1")
     run("delete", "--prefix", "", "--allow-empty")
