@@ -21,6 +21,7 @@ class Report(NamedTuple):
     - `revision`: the follower has seen all changes of its keys up to this revision
     - `failure`: why it has not applied them, or "" if it has the files and has reloaded. The words
       are raftpi's own, because the output of a check may contain secrets.
+    - `applied`: the `revision` of its last report without a failure, or 0 if it knows none
     - `missed`: the revision for which an import has waited in vain, or 0. Only `import` sets it.
     """
 
@@ -28,6 +29,7 @@ class Report(NamedTuple):
     is_prefix: bool
     revision: int
     failure: str = ""
+    applied: int = 0
     missed: int = 0
 
     def packed(self) -> bytes:
@@ -42,7 +44,7 @@ class Report(NamedTuple):
             report = cls(os.fsencode(fields["follows"]), *map(fields.get, cls._fields[1:]))
         except (ValueError, TypeError, KeyError, RecursionError):
             return None
-        return report if [*map(type, report)] == [bytes, bool, int, str, int] else None
+        return report if [*map(type, report)] == [bytes, bool, int, str, int, int] else None
 
     def followed(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return those of the keys that the follower follows."""

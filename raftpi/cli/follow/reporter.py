@@ -53,7 +53,10 @@ class Reporter:
     def tell(self, reading: Reading | None, failure: str) -> None:
         """Report what has become of the last reading, if a report is due. It never waits."""
         if reading is not None and (self._is_due or failure != self._last.failure):
-            self._last = self._last._replace(revision=reading.revision, failure=failure)
+            applied = self._last.applied if failure else reading.revision
+            self._last = self._last._replace(
+                revision=reading.revision, failure=failure, applied=applied
+            )
             self._is_due = False
             self._writer.write(self._last, reading.epoch)
 

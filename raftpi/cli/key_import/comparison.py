@@ -65,6 +65,13 @@ def find_changes(
     )
 
 
+def read_again(target: TargetCluster, wanted: WantedKeys, keys: Collection[bytes]) -> FoundKeys:
+    """Compare at least these keys of the cluster with the wanted keys."""
+    found = FoundKeys(target, wanted, keeps_others=True, keeps_old=False)
+    _read(target, found, keys)
+    return found
+
+
 def existing_keys(target: TargetCluster, keys: Collection[bytes]) -> set[bytes]:
     """Return those of the keys that the cluster has."""
     found = _ExistingKeys(keys)

@@ -42,7 +42,7 @@ class Checksums:
 
         If a revert has undone an import, its keys may be changed once one of their files was
         corrected. A client that may not write the checksums is not refused, because they lack its
-        own last import.
+        own last import. In both cases a note names the keys.
         """
         changed = [
             key
@@ -59,21 +59,24 @@ class Checksums:
             )
         }
         conflicts = [key for key in changed if history.last_revision(key) not in corrected]
-        if not conflicts:
-            return
-        text = f"changes since the last import: {_with_authors(conflicts, history)}"
-        if self._target.arguments.dry_run or self._may_write():
+        if conflicts and (self._target.arguments.dry_run or self._may_write()):
             raise Refused(
-                f"this would undo {text}. Nothing was changed. Make the same changes in the files, "
-                "or add --force to undo them"
+                "this would undo changes since the last import: "
+                f"{_with_authors(conflicts, history)}. Nothing was changed. Make the same changes "
+                "in the files, or add --force to undo them"
             )
-        print_note(f"this undoes {text}")
+        if changed:
+            print_note(f"replaces changes since the last import: {_with_authors(changed, history)}")
 
     def save(self, changes: Changes) -> None:
         """Store the checksums of all files, also if no key was written. A failure is a note."""
         records = defaultdict[bytes, dict[str, int]](dict, {self._own_key: {}})
         for key, stored in self._stored.items():
             records[key] = {} if self._target.arguments.delete else dict(stored)
+        for key in changes.found.others.difference(changes.deleted):  # --delete has spared them
+            record_key, name = _place(key)
+            if name in self._stored.get(record_key, {}):
+                records[record_key][name] = self._stored[record_key][name]
         for key, value in changes.wanted.values.items():
             record_key, name = _place(key)
             records[record_key][name] = zlib.crc32(value)

@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from raftpi.cli.device_reports import StoredReport, read_reports
+from raftpi.cli.key_import.comparison import read_again
 from raftpi.cli.key_import.push.prefix_history import PrefixHistory
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes
@@ -16,6 +17,7 @@ from raftpi.cli.shell_word import shell_word
 from raftpi.coordination import DEVICES_PREFIX
 from raftpi.errors import PermissionDenied, RaftpiError
 from raftpi.system import clock
+from raftpi.text import named_keys
 
 # A follower may pause for 10 s between two reports, and for 5 s between two reloads.
 WAIT_S = 30.0
@@ -70,45 +72,66 @@ class Devices:
     ) -> None:
         self._target, self._changes, self._history = target, changes, history
         self._revision = revision
+        self._found: list[Outcome] = []
+        self._awaited_keys: set[bytes] = set()
         self._due_revisions: dict[tuple[bytes, bool], int] = {}
 
     def confirm(self) -> list[Outcome]:
         """Wait for their reports, and mark the reports of silent followers.
 
-        Return the followers of the changed keys, and those of the other keys that have failed or
-        are silent. A failure of the cluster is only a note, because the import is done.
+        Return the followers that have failed or are silent, and those that have applied the keys
+        since this command began. A failure of the cluster is only a note: the import is done.
         """
         try:
-            outcomes = self._await_reports()
-        except PermissionDenied:
-            print_note(f"this client key may not read {shown(DEVICES_PREFIX)}, {_UNKNOWN}")
-            return []
+            self._await_reports()
+            replaced = self._replaced_keys()
         except RaftpiError as error:
-            print_note(f"{error}, {_UNKNOWN}")
-            return []
-        for outcome in outcomes:
+            is_denied = isinstance(error, PermissionDenied) and not self._found
+            reason = f"this client key may not read {shown(DEVICES_PREFIX)}" if is_denied else error
+            print_note(f"{reason}, {_UNKNOWN}")
+            return [outcome for outcome in self._found if outcome.state is State.FAILED]
+        if replaced:
+            print_note(f"somebody has changed {named_keys(replaced)} again, {_UNKNOWN}")
+        for outcome in self._found:
             if outcome.is_awaited:
                 self._mark(outcome)
         return [
             outcome
-            for outcome in outcomes
-            # After a restore, an old report says nothing about the present files.
-            if outcome.state is not State.APPLIED or outcome.due_revision == self._revision
+            for outcome in self._found
+            if outcome.state is not State.APPLIED
+            or (self._is_fresh(outcome) and not outcome.stored.report.followed(replaced))
         ]
 
-    def _await_reports(self) -> list[Outcome]:
-        outcomes = self._outcomes()
-        if not (awaited := [outcome for outcome in outcomes if outcome.is_awaited]):
-            return outcomes
+    def _is_fresh(self, outcome: Outcome) -> bool:
+        """Return whether a report is new. An older report may have come back with a restore."""
+        return outcome.due_revision == self._revision or outcome.stored.key in self._awaited_keys
+
+    def _await_reports(self) -> None:
+        self._found = self._outcomes()
+        if not (awaited := [outcome for outcome in self._found if outcome.is_awaited]):
+            return
+        self._awaited_keys = {outcome.stored.key for outcome in awaited}
         wait_s = _wait_s(self._target)
         if sys.stderr.isatty():
             print_note(f"waits up to {wait_s:g} s for {_hosts(awaited)}")
         end_us = clock.now_us() + wait_s * 1e6
         with self._target.client.watch(DEVICES_PREFIX, after=0) as events:
-            while any(one.is_awaited for one in outcomes) and clock.now_us() < end_us:
+            while any(one.is_awaited for one in self._found) and clock.now_us() < end_us:
                 events.wait(max(0, end_us - clock.now_us()) / 1e6)
-                outcomes = self._outcomes()
-        return outcomes
+                self._found = self._outcomes()
+
+    def _replaced_keys(self) -> list[bytes]:
+        """Return the written or deleted keys that differ again. A report may be on those values."""
+        changes = self._changes
+        keys = {*changes.lasting, *changes.deleted}
+        if not keys or not self._found:
+            return []
+        found = read_again(self._target, changes.wanted, keys)
+        return sorted(
+            key
+            for key in keys
+            if (key not in found.same if key in changes.wanted.values else key in found.others)
+        )
 
     def _outcomes(self) -> list[Outcome]:
         outcomes = []

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from raftpi.cli.key_import import summary
 from raftpi.cli.key_import.comparison import check_sizes, find_changes
 from raftpi.cli.key_import.push.checksums import Checksums
-from raftpi.cli.key_import.push.devices import Devices, State, print_outcomes
+from raftpi.cli.key_import.push.devices import Devices, Outcome, State, print_outcomes
 from raftpi.cli.key_import.push.files import DirectoryFiles
 from raftpi.cli.key_import.push.prefix_history import PrefixHistory
 from raftpi.cli.key_import.push.transaction import commit, transaction_of
@@ -16,7 +16,7 @@ from raftpi.cli.key_import.push.undo import cluster_words, refuse_irreversible, 
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.key_import.wanted_keys import Changes, WantedKeys
 from raftpi.cli.output import print_line, print_note, shown
-from raftpi.errors import Refused, UsageError
+from raftpi.errors import RaftpiError, Refused, UsageError
 from raftpi.text import named_keys
 
 if TYPE_CHECKING:
@@ -87,17 +87,31 @@ def _confirm(
     if revert and (lost := [key for key in changes.deleted if key in changes.found.leases]):
         print_note(f"`revert` does not bring back keys that had a TTL: {named_keys(lost)}")
     outcomes = Devices(target, changes, revision, history).confirm()
-    refused = [outcome.due_revision for outcome in outcomes if outcome.state is State.FAILED]
-    if refused and not revision:
-        revert = revert_command(target, prefix, min(refused))
+    refused = [outcome for outcome in outcomes if outcome.state is State.FAILED]
+    # An earlier import may have been refused too, or this import may have changed nothing.
+    first_refused = min((_first_unapplied(one, history) for one in refused), default=revision)
+    if first_refused != revision:
+        revert = revert_command(target, prefix, first_refused)
     if arguments.json:
         devices = [outcome.document() for outcome in outcomes]
         fields = {"revision": revision or None, "revert": revert, "devices": devices}
         summary.print_result(arguments, changes, dict(fields))
     else:
         print_outcomes(outcomes, cluster_words(arguments))
-        _print_revert("the refused change and later changes", None if revision else revert)
+        if first_refused != revision:
+            _print_revert("the first refused change and later changes", revert)
     return NOT_APPLIED if refused else 0
+
+
+def _first_unapplied(outcome: Outcome, history: PrefixHistory) -> int:
+    """Return the first change that a follower lacks, or its last change if that is unknown."""
+    report = outcome.stored.report
+    try:
+        later = history.changes_after(report.applied) if report.applied else []
+    except RaftpiError:  # the import is done, and must not seem to have failed
+        later = []
+    revisions = [change.revision for change in later if report.followed([change.key])]
+    return min([outcome.due_revision, *revisions])
 
 
 def _print_revert(what: str, command: str | None) -> None:

@@ -31,6 +31,10 @@ class PrefixHistory:
         change = self.last_changes.get(key)
         return change.revision if change else 0
 
+    def changes_after(self, revision: int) -> list[HistoryChange]:
+        """Return the changes that are later than a revision."""
+        return [change for change in self._changes if change.revision > revision]
+
     def revert_at(self, revision: int) -> list[HistoryChange]:
         """Return the changes of a revision if they put the whole prefix back as it was before."""
         revert = [change for change in self._changes if change.revision == revision]

@@ -146,6 +146,17 @@ def test_an_ignored_directory_is_pushed_whole(run, client, rules, keys):
     assert (run(PUSH)[0], values(client, b"site/").keys()) == (0, keys)
 
 
+def test_a_clone_without_an_ignored_file_keeps_its_checksum(run, client):
+    shell("git init -q; echo secret > .gitignore")
+    client.put("site/secret", "1")
+    write({"a": b"1", "secret": b"1"})
+    run(PUSH)
+    Path("site/secret").unlink()
+    assert run(PUSH)[1] == NOTHING
+    write({"secret": b"2"})
+    assert (run(PUSH)[0], client.get("site/secret").text) == (0, "2")
+
+
 def test_a_checkout_needs_an_answer_from_git(run, client, monkeypatch):
     write({"a": b"1", ".git": b"gitdir: /nowhere"})
     assert "so nothing was changed. git says: fatal: not a git repository" in run(PUSH)[2]

@@ -7,7 +7,7 @@ import pytest
 
 from raftpi.cli.device_reports import Report, report_key
 from raftpi.cli.key_import.push import devices, flow
-from tests.integration.cluster.imports.keys import NOTHING, write
+from tests.integration.cluster.imports.keys import NOTHING, values, write
 
 PUSH = "import site --prefix site/ --delete"
 REFUSAL = "the check ended with exit code 1"
@@ -35,8 +35,8 @@ def answers(client, monkeypatch):
     return answers
 
 
-def report(client, host, path, follows, revision, failure=""):
-    value = Report(follows.encode(), follows.endswith("/"), revision, failure).packed()
+def report(client, host, path, follows, revision, failure="", applied=0):
+    value = Report(follows.encode(), follows.endswith("/"), revision, failure, applied).packed()
     client.put(report_key(host, Path(path)), value)
 
 
@@ -63,6 +63,34 @@ def test_a_refusal_fails_the_push_until_it_is_over(run, client, answers):
     answers["pi2", "/etc/x", "site/"] = ""
     assert run(PUSH)[1].endswith("\napplied on pi1, pi2\n")
     assert problems(run).keys() == {"files_behind:pi3"}
+
+
+def test_after_two_refusals_the_revert_goes_back_to_what_was_applied(run, client):
+    write({"a": b"1"})
+    good = json.loads(run(f"{PUSH} --json")[1])["revision"]
+    for files in ({"a": b"typo"}, {"b": b"2"}):
+        write(files)
+        last = json.loads(run(f"{PUSH} --json")[1])["revision"]
+    report(client, "pi1", "/etc/x", "site/", last, REFUSAL, applied=good)
+    code, out, _ = run(PUSH)
+    assert run(out.rpartition(": raftpi ")[2].partition(" --dir")[0])[0] == 0
+    assert (code, values(client)) == (6, {b"site/a": b"1"})
+
+
+def test_a_report_on_a_later_value_confirms_nothing(run, client, monkeypatch):
+    commit = flow.commit
+
+    def commit_and_be_replaced(target, transaction):
+        revision = commit(target, transaction)
+        later = client.put("site/a", "theirs")
+        for host, follows in (("pi1", "site/"), ("pi2", "site/b")):
+            report(client, host, "/etc/x", follows, later)
+        return revision
+
+    monkeypatch.setattr(flow, "commit", commit_and_be_replaced)
+    write({"a": b"typo", "b": b"1"})
+    _, out, err = run(PUSH)
+    assert (out.splitlines()[-1], "has changed 'site/a' again" in err) == ("applied on pi2", True)
 
 
 def test_a_silent_device_is_named_and_awaited_once(run, client, answers, monkeypatch):

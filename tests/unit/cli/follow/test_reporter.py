@@ -125,5 +125,5 @@ def test_the_report_stays_only_if_systemd_has_started_this_very_process(site, st
         finally:
             command.terminate()
     assert stored.key == report_key(socket.gethostname(), site.path)
-    assert stored.report == Report(b"site/", True, revision)
+    assert stored.report == Report(b"site/", True, revision, applied=revision)
     assert reported(site) == [revision] * stays
