@@ -31,7 +31,8 @@
 - name: Determine whether boards must be installed
   ansible.builtin.set_fact:
     raftpi_reached_hosts: "{{ raftpi_reached }}"
-    raftpi_installs_boards: "{{ raftpi_reached | map('extract', hostvars, ['_raftpi_probe', 'stdout']) | map('default', '') | select('search', 'incomplete=yes') | list != [] }}"
+    raftpi_installs_boards: >-
+      {{ raftpi_reached | map('extract', hostvars, ['_raftpi_probe', 'stdout']) | map('default', '') | select('search', 'incomplete=yes') | list != [] }}
   vars:
     raftpi_reached: >-
       {{ ansible_play_hosts | map('extract', hostvars) | rejectattr('_raftpi_probe', 'unreachable') | map(attribute='inventory_hostname') | list }}
