@@ -121,9 +121,9 @@ class Plan:
             name: REFUSED_NAME if name in refused else name_fault(name)
             for name, _ in self._keys.named()
         }
-        self._needed_directories = {
-            path for name, fault in faults.items() if fault is None for path in parents(name)
-        }
+        # Many files share one directory.
+        inner = {name[: name.rfind(b"/") + 1] for name, fault in faults.items() if fault is None}
+        self._needed_directories = {path for one in inner for path in parents(one)}
         for name in self._needed_directories & faults.keys():
             faults[name] = "other keys need it as a directory"
         for name, fault in faults.items():
