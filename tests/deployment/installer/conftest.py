@@ -1,11 +1,13 @@
 import pytest
 
 from installer import paths
+from tests.deployment.installer.boards import NOW_S
 
 
 @pytest.fixture(autouse=True)
 def home(tmp_path, monkeypatch):
     """Return the directory that is both the owner's home and that of the inventory."""
+    monkeypatch.setattr("time.time", lambda: NOW_S)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setattr(paths, "PLAYBOOKS", tmp_path)
     for name, path in vars(paths).items():

@@ -1,26 +1,22 @@
 """Whole runs of `make boards`, with a cluster that takes the clients of the inventory."""
 
 import sys
-from contextlib import ExitStack
 from dataclasses import replace
 
 import pytest
 import yaml
 
-from installer import credentials, left_to_do, next_steps, paths, request
-from installer.apply import apply
+from installer import credentials, next_steps, paths
 from installer.playbooks import WITHOUT_VERDICT
-from installer.session import Session
 from raftpi.errors import UsageError
 from raftpi.web.tokens import Tokens
 from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
+from tests.deployment.installer.command import StandIn, make
 
 RECORD = {"settings": {number: {"raftpi_chaos": True} for number in "123"}}
 
 
-class FakeAnsible:
-    left_to_do = ()
-
+class FakeAnsible(StandIn):
     def __init__(self, off=""):
         self.off, self.clients, self.inventories, self.calls = off, [LAPTOP], (), []
         self.survey, self.has_gateway = {}, False
@@ -50,10 +46,7 @@ class FakeAnsible:
             one.survey["settings"]["web"] = {"listen": "127.0.0.1:8000"}
         return [one for one in states if one.board in boards]
 
-    def preview(self, _hosts):
-        return []
-
-    def play(self, name, options):
+    def play(self, name, options, shows_all=False):
         assert set(WITHOUT_VERDICT) <= set(options), "the verdict would be printed twice"
         self.calls.append(name)
         before = self.clients, self.survey
@@ -61,12 +54,8 @@ class FakeAnsible:
         return before != (self.clients, self.survey)
 
     def make_boards(self, words=""):
-        self.inventories, self.calls = (), []
-        with ExitStack() as stack:
-            session = Session(request.parse(words.split()), self, stack)
-            is_complete = apply(session)
-        self.left = left_to_do.text(session, [])
-        return is_complete
+        self.calls = []
+        return make(self, words)
 
 
 @pytest.mark.parametrize(("off", "playbook"), [("", "site"), ("pi3", "partial")])
@@ -89,12 +78,12 @@ def test_the_last_lines_name_a_failing_service(monkeypatch, capsys):
     assert capsys.readouterr().out.rstrip().endswith(verdict)
 
 
-def test_the_last_lines_name_an_unsafe_service_that_the_boards_had(monkeypatch):
+def test_the_last_lines_name_an_unsafe_service_that_the_boards_had(monkeypatch, capsys):
     monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
     ansible = FakeAnsible()
     ansible.left_to_do = ["Not safe: ledger: it has files"]
     assert ansible.make_boards("pi1.local YES=1")
-    assert ansible.left == "Left to do:\n    Not safe: ledger: it has files"
+    assert capsys.readouterr().out.endswith("Left to do:\n    Not safe: ledger: it has files\n")
 
 
 @pytest.mark.parametrize(("is_healthy", "last"), [(True, []), (False, ["verdict"])])

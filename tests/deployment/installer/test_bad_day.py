@@ -1,13 +1,15 @@
 """`make boards` after the loss of cards, and with an inventory from another computer."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from installer import __main__ as command
-from installer import applied_settings, checks, credentials, granted, login, paths
-from installer.playbooks import Ansible
+from installer import applied_settings, checks, credentials, granted, paths
+from installer.playbooks import Ansible, FullCards
 from installer.rules.record import with_only_people
 from installer.rules.restore import MARK
 from raftpi.config.removed_file import removal_digest
@@ -15,7 +17,7 @@ from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import UsageError
 from raftpi.recovery.backup_file import KeyFile, write_backup
 from tests import ROOT
-from tests.deployment.installer.boards import LAPTOP, NOW_S, board, state
+from tests.deployment.installer.boards import LAPTOP, board, state
 
 HOSTS = ("pi1", "pi2", "pi3")
 SECRET = "https://example.org/secret-topic"
@@ -35,9 +37,13 @@ class Home:
         self.settings, self.applied, self.clients, self.trusted = OLD, OLD, [LAPTOP], [LAPTOP]
         self.blank, self.off, self.survey, self.wanted = (), (), {}, {}
         self.failure, self.generation, self.copies = None, "", {}
+        self.hosts, self.texts, self.full, self.is_incomplete = HOSTS, {}, "", False
+        self.own_key = LAPTOP["public"]
 
     def state(self, host):
-        wanted = {"clients": self.clients, "settings": self.settings} | self.wanted
+        added = re.findall(r"name: (laptop-2).*public: (.*)\}", paths.INVENTORY.read_text())
+        clients = [LAPTOP | {"name": name, "public": yaml.safe_load(key)} for name, key in added]
+        wanted = {"clients": self.clients + clients, "settings": self.settings} | self.wanted
         if host in self.blank:
             return state(int(host[-1]), is_new=True, wanted=wanted, **self.survey)
         return state(
@@ -46,13 +52,21 @@ class Home:
             people=self.applied.get("raftpi_people", []),
             record={"settings": dict.fromkeys("123", self.applied) | self.copies.get(host, {})},
             wanted=wanted,
+            texts=self.texts,
             **{"node_key": host + self.generation} | self.survey,
         )
 
     def probe(self):
         silent = {"login_error": "No route to host", "facts": {}}
-        boards = [self.state(host).board for host in HOSTS]
+        boards = [self.state(host).board for host in self.hosts]
+        if self.is_incomplete:
+            boards = [replace(one, facts=one.facts | {"incomplete": "yes"}) for one in boards]
         return [replace(one, **silent) if one.name in self.off else one for one in boards]
+
+    def describe(self, boards):
+        if self.full in (one.name for one in boards):
+            raise FullCards([self.full])
+        return [self.state(one.name) for one in boards]
 
     def play(self, ansible, name, options):
         self.played.append(name)
@@ -92,13 +106,10 @@ def new_clone(monkeypatch, capsys):
     paths.INVENTORY.write_text("raftpi:\n  vars: {}\n")
     for name in ("site", "restore", "rotate-keys", "remove"):
         (paths.PLAYBOOKS / f"{name}.yml").touch()
-    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
     monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
-    monkeypatch.setattr(credentials, "public_key", lambda *_: LAPTOP["public"])
+    monkeypatch.setattr(credentials, "public_key", lambda *_: found.own_key)
     monkeypatch.setattr(Ansible, "probe", lambda _: found.probe())
-    monkeypatch.setattr(
-        Ansible, "describe", lambda _, boards, **__: [found.state(one.name) for one in boards]
-    )
+    monkeypatch.setattr(Ansible, "describe", lambda _, boards, **__: found.describe(boards))
     monkeypatch.setattr(
         Ansible, "play", lambda own, name, options=(), **_: found.play(own, name, options)
     )

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from installer import __main__ as command
-from installer import credentials, login, paths, playbooks
+from installer import credentials, paths, playbooks
 from installer.playbooks import Ansible, FullCards
 from installer.removals import UNTIL_HEARD
 from raftpi.errors import UsageError
-from tests.deployment.installer.boards import LAPTOP, NOW_S, state
+from tests.deployment.installer.boards import LAPTOP, state
 
 LOST = {"name": "lost", "role": "admin", "public": "second"}
 HOSTS = ("pi1", "pi2", "pi3")
@@ -73,7 +73,6 @@ def cluster(monkeypatch, capsys):
     """Return a cluster after a good run. Its `make` gives the exit code and the last line."""
     found = Cluster()
     paths.INVENTORY.write_text("raftpi:\n  vars: {}\n")
-    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
     monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
     monkeypatch.setattr(credentials, "public_key", lambda *_: LAPTOP["public"])

@@ -4,7 +4,7 @@ import re
 import shutil
 import sys
 import tomllib
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,28 +15,21 @@ from installer import (
     clone_cluster,
     credentials,
     known_clusters,
-    left_to_do,
-    login,
     paths,
-    request,
     show_key,
 )
-from installer.apply import apply
-from installer.session import Session
-from installer.single_playbook import run_playbook
 from raftpi.client.find_cluster import CLUSTER_VARIABLES
 from raftpi.errors import UsageError
 from raftpi.transport.keys import make_key_pair
-from tests.deployment.installer.boards import NOW_S, three
+from tests.deployment.installer.boards import three
+from tests.deployment.installer.command import StandIn, make
 
 NAMES = "pi1.local pi2.local pi3.local"
 RECORD = {"settings": {number: {} for number in "123"}}
 
 
-class Boards:
+class Boards(StandIn):
     """Stands in for Ansible and three boards. All clusters have the same host names."""
-
-    left_to_do = ()
 
     def __init__(self):
         self.inventories, self.variables, self.clients, self.removed = (), {}, [], []
@@ -67,9 +60,6 @@ class Boards:
         text, record = self.trusted(), RECORD | {"removed": self.removed}
         texts = {"trusted.toml": text}
         return three(trusted=tomllib.loads(text), record=record, texts=texts, wanted=wanted)
-
-    def preview(self, _hosts):
-        return []
 
     def play(self, name, *_, **__):
         if name == "rotate-keys" or not self.node_key:
@@ -110,11 +100,8 @@ class Computer:
         self.enter(clone)
         self._patch.setattr(sys.stdin, "isatty", lambda: has_terminal)
         self._patch.setattr("builtins.input", answer)
-        boards.inventories, before = (), boards.node_key
-        with ExitStack() as stack:
-            session = Session(request.parse(words.split()), boards, stack)
-            (run_playbook if session.request.playbook else apply)(session)
-        print(left_to_do.text(session, []))
+        before = boards.node_key
+        make(boards, words)
         assert set(questions) <= {before}, "a board was changed before the question"
         return len(questions)
 
@@ -134,7 +121,6 @@ class Computer:
 def computer(home, monkeypatch):
     for name in CLUSTER_VARIABLES:
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(login, "_now_s", lambda: NOW_S)
     monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
     return Computer(home, monkeypatch)
 
