@@ -6,11 +6,13 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 
-from installer import left_to_do, paths, removals, request
-from installer.apply import apply
+from installer import paths
+from installer.facts.request import Request
 from installer.playbooks import Ansible
+from installer.prepare import command_line
+from installer.record import removals, report
+from installer.run import run
 from installer.session import Session
-from installer.single_playbook import run_playbook
 from raftpi.errors import KeyProblem, UsageError
 
 
@@ -26,7 +28,7 @@ def main(words: Sequence[str]) -> int:
     """Take boards as `[USER@]HOST`, and variables as `NAME=VALUE`. Return the exit code."""
     ending = Ending()
     try:
-        return _run(request.parse(words), ending)
+        return _run(command_line.parse(words), ending)
     except (UsageError, KeyProblem, OSError) as error:
         print(flush=True)
         print(error, file=sys.stderr)
@@ -42,25 +44,25 @@ def main(words: Sequence[str]) -> int:
             print(ending.still_accepted, file=sys.stderr)
 
 
-def _run(wanted: request.Request, ending: Ending) -> int:
+def _run(request: Request, ending: Ending) -> int:
     """Run the command. However it ends, it fills in the `ending`."""
     if not shutil.which("ssh"):
         raise UsageError("ssh is missing. On Debian and Ubuntu: sudo apt install openssh-client")
     paths.LOG.unlink(missing_ok=True)
     with ExitStack() as stack:
-        session = Session(wanted, Ansible(wanted.variables), stack)
+        session = Session(request, Ansible(request.variables), stack)
         may_log_in = True
         try:
-            if wanted.playbook:
-                run_playbook(session)
-                return 0
-            return 0 if apply(session) else 1
+            return 0 if run(session) else 1
         except (KeyboardInterrupt, EOFError):
             may_log_in = False
             raise
         finally:
+            # The next run finds the new key in the inventory, and so gives no advice.
+            if session.advice:
+                print(f"\n{session.advice}")
             removed = removals.outcome(session.ansible, may_log_in=may_log_in)
-            ending.left_to_do = left_to_do.text(session, removed.people)
+            ending.left_to_do = report.left_to_do(session, removed.people)
             ending.still_accepted = removed.last_line
 
 

@@ -1,10 +1,13 @@
 """The files of the installer in the clone."""
 
+import sys
 from pathlib import Path
 
 INSTALLER = Path(__file__).resolve().parent
 PLAYBOOKS = INSTALLER.parent / "ansible"
 ROLE = PLAYBOOKS / "roles/raftpi"
+# The command `raftpi` of the environment in which the installer runs.
+COMMAND = Path(sys.executable).with_name("raftpi")
 # Git ignores these.
 INVENTORY = PLAYBOOKS / "inventory.yml"
 DRAFT = PLAYBOOKS / "inventory.draft.yml"
@@ -12,6 +15,6 @@ KNOWN_ACCESS = PLAYBOOKS / "known-access.txt"
 GRANTED_ACCESS = PLAYBOOKS / "granted-access.json"
 KNOWN_CLUSTER = PLAYBOOKS / "known-cluster.json"
 APPLIED_SETTINGS = PLAYBOOKS / "applied-settings.json"
-# It exists from the owner's wish for an empty cluster until this clone has seen a board with data.
 NEW_CLUSTER = PLAYBOOKS / "new-cluster"
+OWN_TASKS = PLAYBOOKS / "own.yml"
 LOG = PLAYBOOKS / "playbook.log"

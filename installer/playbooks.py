@@ -7,15 +7,15 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
 
 from installer import paths
-from installer.board import Board, from_result, with_cluster
-from installer.state import State, from_description
+from installer.facts.board import Board, from_result, with_cluster
+from installer.facts.state import State, from_description
 from raftpi.errors import UsageError
 
 QUIET = {"RAFTPI_ONLY_FAILURES": "1"}
@@ -25,6 +25,9 @@ SILENCE_LIMIT_S = 30
 AT_WORK_S = 5
 # The user's own, then one that Linux has, then one that macOS has.
 LOCALES = ("", "C.UTF-8", "en_US.UTF-8")
+
+# Returns the states again, after a change of the inventory.
+Describe = Callable[[], Sequence[State]]
 
 
 class FullCards(UsageError):

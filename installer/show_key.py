@@ -3,7 +3,7 @@
 import os
 import sys
 
-from installer import clone_cluster, known_clusters
+from installer.computer import clone_cluster, known_clusters, notes
 from raftpi.errors import UsageError
 from raftpi.system.paths import expand_home
 
@@ -22,7 +22,7 @@ def find_key() -> str:
         return key
     if named:
         return named
-    note = clone_cluster.read_note()
+    note = notes.read_cluster()
     # The owner may have copied a trusted.toml with new node keys there.
     if note and note.directory in known:
         return str(note.directory / known_clusters.KEY_NAME)

@@ -4,7 +4,6 @@ import json
 import math
 import re
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
@@ -15,8 +14,6 @@ PLAIN = re.compile(r"[A-Za-z/][\w./-]*|\d+(\.\d+){3}([:/]\d+)?", re.ASCII)
 # Ansible prefers this parser too. It accepts more than the other one.
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 YAML_WORDS = {"yes", "no", "on", "off", "true", "false", "null"}
-# It ends before a comment, a closing bracket, or the next setting on its line.
-UNQUOTED_CALENDAR = re.compile(r"[^#]*\bcalendar:\s+\[?(\*[-:].*?)\s*(?:\s#|[]}]|,\s*[a-z_]+:|$)")
 
 
 def value(data: object) -> str:
@@ -40,21 +37,6 @@ def lines(data: Mapping[str, Any]) -> list[str]:
 
 def indented(texts: Sequence[str], columns: int = 2) -> list[str]:
     return [" " * columns + text for text in texts]
-
-
-def unquoted_calendar(path: Path) -> str | None:
-    """Return the cause and the remedy if this file has a calendar that YAML takes for an alias."""
-    try:
-        text = path.read_text("utf-8", "replace")
-    except OSError:
-        return None
-    for number, line in enumerate(text.splitlines(), 1):
-        if found := UNQUOTED_CALENDAR.match(line):
-            return (
-                f"{path}, line {number}: in YAML, a text that begins with * needs quotes. "
-                f'Write calendar: "{found[1]}"'
-            )
-    return None
 
 
 def inserted(text: str, keys: Sequence[str], new: Sequence[str]) -> str:

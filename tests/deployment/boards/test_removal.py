@@ -8,7 +8,7 @@ import shlex
 
 import pytest
 
-from installer.removals import UNTIL_HEARD
+from installer.record.removals import UNTIL_HEARD
 from tests.deployment.boards.bench.board import Board
 from tests.deployment.boards.bench.card import SIZE_BYTES
 from tests.deployment.boards.household import BOARDS, MAKE_BOARDS, new_household

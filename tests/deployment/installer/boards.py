@@ -3,8 +3,8 @@
 import base64
 import json
 
-from installer.board import from_result
-from installer.state import from_description
+from installer.facts.board import from_result
+from installer.facts.state import from_description
 
 NOW_S = 1_800_000_000
 RELEASE = "0.11.0-aaaa"

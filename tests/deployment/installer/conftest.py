@@ -1,6 +1,7 @@
 import pytest
 
 from installer import paths
+from installer.prepare import contact
 from tests.deployment.installer.boards import NOW_S
 
 
@@ -13,4 +14,6 @@ def home(tmp_path, monkeypatch):
     for name, path in vars(paths).items():
         if name.isupper() and path.parent == paths.INSTALLER.with_name("ansible"):
             monkeypatch.setattr(paths, name, tmp_path / path.name)
+    # The boards of these tests have names that may exist in a real network.
+    monkeypatch.setattr(contact, "running", lambda _: set())
     return tmp_path

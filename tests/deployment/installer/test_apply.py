@@ -1,13 +1,18 @@
 """Whole runs of `make boards`, with a cluster that takes the clients of the inventory."""
 
+import re
 import sys
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 import yaml
 
-from installer import credentials, next_steps, paths
+from installer import paths
+from installer.computer import credentials
 from installer.playbooks import WITHOUT_VERDICT
+from installer.prepare import contact
+from installer.record import next_steps
 from raftpi.errors import UsageError
 from raftpi.web.tokens import Tokens
 from tests.deployment.installer.boards import LAPTOP, RUNNING, state, three
@@ -71,6 +76,36 @@ def test_a_new_computer_gets_the_inventory_and_access(monkeypatch, off, playbook
     assert credentials.public_key() in credentials.key_path().with_name("trusted.toml").read_text()
 
 
+@pytest.mark.parametrize("has_tasks", [False, True])
+def test_a_rebuilt_inventory_names_the_own_tasks_in_a_comment(monkeypatch, home, has_tasks):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
+    if has_tasks:
+        (home / "own.yml").touch()
+    FakeAnsible().make_boards("pi1.local YES=1")
+    assert ("    # raftpi_own_tasks: own.yml\n" in paths.INVENTORY.read_text()) == has_tasks
+
+
+def test_a_no_to_the_plan_adds_no_key_that_the_owner_has_agreed_to(monkeypatch, capsys):
+    monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
+    ansible = FakeAnsible()
+    ansible.make_boards("pi1.local YES=1")
+    paths.INVENTORY.write_text(re.sub(".*name: laptop-2.*\n", "", paths.INVENTORY.read_text()))
+    before, answers = paths.INVENTORY.read_text(), ["y", "n"]
+    monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
+    monkeypatch.setattr("builtins.input", lambda _: answers.pop(0))
+    with pytest.raises(UsageError, match="No board was changed"):
+        ansible.make_boards()
+    assert (answers, paths.INVENTORY.read_text()) == ([], before)
+
+
+def test_a_run_that_fails_still_says_how_to_remove_a_lost_computer(capsys):
+    ansible = FakeAnsible()
+    ansible.play = Mock(side_effect=UsageError("Ansible has failed"))
+    with pytest.raises(UsageError, match="Ansible has failed"):
+        ansible.make_boards("pi1.local YES=1")
+    assert capsys.readouterr().out.count("If another one is lost") == 1
+
+
 def test_the_last_lines_name_a_failing_service(monkeypatch, capsys):
     verdict = "The cluster needs attention:\n  mosquitto fails again and again"
     monkeypatch.setattr(credentials, "check_cluster", lambda: (False, verdict))
@@ -91,6 +126,7 @@ def test_an_unchanged_run_describes_the_boards_once(monkeypatch, is_healthy, las
     monkeypatch.setattr(credentials, "check_cluster", lambda: (is_healthy, ""))
     ansible = FakeAnsible()
     ansible.make_boards("pi1.local YES=1")
+    monkeypatch.setattr(contact, "running", pytest.fail)
     assert ansible.make_boards()
     assert ansible.calls == ["probe", "describe", "site", *last]
 

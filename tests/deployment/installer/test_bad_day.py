@@ -8,8 +8,11 @@ import pytest
 import yaml
 
 from installer import __main__ as command
-from installer import applied_settings, checks, credentials, granted, paths
+from installer import paths
+from installer.computer import credentials, notes
+from installer.facts import settings
 from installer.playbooks import Ansible, FullCards
+from installer.prepare import checks
 from installer.rules.record import with_only_people
 from installer.rules.restore import MARK
 from raftpi.config.removed_file import removal_digest
@@ -108,7 +111,12 @@ def new_clone(monkeypatch, capsys):
         (paths.PLAYBOOKS / f"{name}.yml").touch()
     monkeypatch.setattr("shutil.which", lambda name: name == "ssh")
     monkeypatch.setattr(credentials, "public_key", lambda *_: found.own_key)
-    monkeypatch.setattr(Ansible, "probe", lambda _: found.probe())
+
+    def probe(ansible):
+        found.inventories = ansible.inventories
+        return found.probe()
+
+    monkeypatch.setattr(Ansible, "probe", probe)
     monkeypatch.setattr(Ansible, "describe", lambda _, boards, **__: found.describe(boards))
     monkeypatch.setattr(
         Ansible, "play", lambda own, name, options=(), **_: found.play(own, name, options)
@@ -177,6 +185,50 @@ def test_a_clone_without_hashes_asks(new_clone, content):
     assert "add YES=1" in new_clone.printed
     assert (new_clone.make(answer="n"), new_clone.played, len(new_clone.questions)) == (1, [], 1)
     assert (new_clone.make(answer="y"), new_clone.applied) == (0, OLD)
+
+
+@pytest.mark.parametrize("fixture", ["clone", "new_clone"])
+def test_only_a_terminal_shows_values_and_only_those_that_are_no_secrets(request, fixture):
+    home = request.getfixturevalue(fixture)
+    home.applied = NEW | {"raftpi_timing": "wifi", "raftpi_web": True, "raftpi_backup_keep": 30}
+    home.settings = OLD | {"raftpi_timing": "wired", "raftpi_web": False}
+    assert (home.make(answer="n"), home.played) == (1, [])
+    for line in (
+        "raftpi_timing on pi1, pi2, pi3: wifi on the boards, wired in this inventory",
+        "raftpi_web on pi1, pi2, pi3: true on the boards, false in this inventory",
+        "raftpi_backup_keep on pi1, pi2, pi3: 30 on the boards, not set in this inventory",
+        "raftpi_notify_url on pi1, pi2, pi3",
+    ):
+        assert f"    {line}\n" in home.printed
+    assert not re.search(rf"{SECRET}|YES=1|\bgit\b", home.printed)
+    assert home.make() == 1
+    assert "wifi" not in home.printed
+
+
+@pytest.mark.parametrize(
+    ("words", "advice", "wrong_advice"),
+    [
+        (
+            f"{RESTORE} raftpi_lost=pi3",
+            "pi3: raftpi_lost names it. Keep it off, and delete",
+            "power",
+        ),
+        (RESTORE, "delete it in the inventory, and add raftpi_lost=NAME", "boards-remove"),
+        ("", "If a board is lost for good, delete it in the inventory.", "boards-remove"),
+    ],
+)
+def test_a_silent_board_beside_blank_cards_must_be_deleted(clone, words, advice, wrong_advice):
+    clone.blank, clone.off = HOSTS, ["pi3"]
+    assert (clone.make(words), clone.played) == (1, [])
+    assert advice in clone.printed
+    assert wrong_advice not in clone.printed
+
+
+def test_a_restore_without_an_inventory_names_all_steps(new_clone):
+    paths.INVENTORY.unlink()
+    assert new_clone.make(RESTORE) == 1
+    steps = "(?s)make boards BOARDS=.*restore again.*services, client keys and tokens again"
+    assert re.search(steps, new_clone.printed)
 
 
 def test_a_run_that_stops_removes_only_those_whom_this_inventory_had(clone):
@@ -289,7 +341,7 @@ def test_an_old_copy_on_another_board_does_not_stop_a_new_card(clone):
 
 @pytest.mark.parametrize("has_seen_bob", [False, True])
 def test_a_clone_without_hashes_removes_only_people_whom_it_has_seen(new_clone, has_seen_bob):
-    granted.write({f"bob on {host}": "the user bob" for host in HOSTS if has_seen_bob})
+    notes.write_granted({f"bob on {host}": "the user bob" for host in HOSTS if has_seen_bob})
     new_clone.applied = {"raftpi_people": ["anna", "bob", "carol"]}
     new_clone.settings = {"raftpi_people": ["anna"]}
     assert [new_clone.make(), new_clone.make()] == [1, 1]
@@ -314,8 +366,8 @@ def test_a_priority_is_a_setting_too(clone):
     states = [clone.state(host) for host in HOSTS]
     for count, one in enumerate(states, 1):
         one.survey["settings"]["member"] = [members[0] | {"priority": 5}, *members[1:]]
-        expected = {"raftpi_priority": ["pi1"]} if count == len(states) else {}
-        assert applied_settings.compare(states).foreign == expected
+        expected = [("raftpi_priority", "pi1", 5, None, True)] * (count == len(states))
+        assert settings.compare(states, notes.read_applied()) == expected
 
 
 def test_a_person_who_left_meanwhile_also_leaves_a_board_that_is_added_again(clone, monkeypatch):

@@ -1,15 +1,18 @@
 """Each guard of `make boards` and `make boards-PLAYBOOK`, with each way to answer.
 
-In each case, the inventory also limits the rights of a key. So a stop shows whether it takes
-access away.
+In each case, the inventory also limits the rights of a key, and changes the log level. So a stop
+shows whether it takes access away, and that it applies no setting.
 """
 
+import hashlib
 import shutil
 from dataclasses import replace
 
 import pytest
 
 from installer import paths
+from installer.computer import known_clusters, notes
+from installer.decide.table import GUARDS
 from installer.rules.restore import MARK
 from tests.deployment.ansible.test_cards import card
 from tests.deployment.installer.boards import LAPTOP
@@ -21,6 +24,7 @@ COMMANDS = ("", "PLAYBOOK=site", RESTORE, "PLAYBOOK=remove raftpi_board=pi3")
 # Enter, "y", YES=1, FORCE=1 without a terminal, and no terminal.
 WAYS = (("", ""), ("", "y"), ("YES=1", "n"), ("FORCE=1", None), ("", None))
 TRUSTED = ".config/raftpi/trusted.toml"
+LOG_LEVEL_HASH = hashlib.sha256(b'"debug"').hexdigest()
 SLOW = OLD | {"raftpi_timing": "slow"}
 
 
@@ -44,6 +48,26 @@ def without_record(clone, _home):
 def with_another_cluster(_clone, home):
     paths.KNOWN_CLUSTER.unlink()
     (home / TRUSTED).write_text('[[node]]\npublic = "other"\n')
+
+
+def with_assumed_cluster(clone, home):
+    with_another_cluster(clone, home)
+    notes.write_cluster(known_clusters.add(set()), is_assumed=True)
+
+
+def with_foreign_board(clone, _home):
+    """BOARDS names a fourth board, which has the id of the third."""
+    usual = type(clone)
+    board = replace(
+        usual.state(clone, "pi3").board,
+        name="attic_1_",
+        aliases=(),
+        facts=usual.state(clone, "pi3").board.facts | {"boot_id": "other"},
+    )
+    foreign = replace(usual.state(clone, "pi3"), board=board)
+    clone.targets = "pi1.local pi2.local pi3.local attic"
+    clone.state = lambda host: foreign if host == board.name else usual.state(clone, host)
+    clone.probe = lambda: usual.probe(clone) + [board] * (len(clone.inventories) > 1)
 
 
 def with_removed_board(clone, _home):
@@ -70,11 +94,13 @@ CASES = {
         change(trusted=[LAPTOP, GUEST, {"name": "new", "public": "third"}]),
         "---R- ---R- ---R- ---R-",
     ),
-    "unknown_boards": (with_another_cluster, "RR--- RR--- RR--- RR---"),
+    "unknown_boards": (with_another_cluster, "----- ----- ----- -----"),
+    "further_cluster": (with_assumed_cluster, "--RRR --RRR --RRR --RRR"),
     "outdated_settings": (change(applied=SLOW), "aaaRa aaaRa aaaRa RRRRR"),
-    "unrecorded_settings": (without_record, "aRRRa aRRRa aRRRa RRRRR"),
-    "full_cards": (change(full="pi2"), "aaaaa ----- ----- -----"),
+    "unrecorded_settings": (without_record, "-RRRa -RRRa -RRRa RRRRR"),
+    "full_cards": (change(full="pi2"), "aaaaa aaaaa aaaaa aaaaa"),
     "wrong_cards_beside_others": (with_cards(pi1=card(1), pi2=card(1)), "aaaaa aaaaa aaaaa RRRRR"),
+    "foreign_new_hosts": (with_foreign_board, "----- RRRRR RRRRR RRRRR"),
     "unfinished_restore": (
         change(blank=HOSTS, survey={"paths": {MARK: {}}}),
         "----- ----- RRRRR RRRRR",
@@ -99,8 +125,12 @@ CASES = {
 }
 
 
+def test_each_guard_of_the_table_has_a_case():
+    assert {one.check.__name__ for one in GUARDS} == CASES.keys() - {"none", "silent_member"}
+
+
 def protected_files(home):
-    files = (paths.INVENTORY, paths.APPLIED_SETTINGS, home / TRUSTED)
+    files = (paths.INVENTORY, home / TRUSTED, paths.APPLIED_SETTINGS)
     return [path.exists() and path.read_bytes() for path in files]
 
 
@@ -110,7 +140,9 @@ def test_each_command_with_each_way_to_answer(new_clone, home, tmp_path_factory,
     clone.clients = clone.trusted = [LAPTOP, GUEST]
     assert clone.make() == 0
     clone.clients = [LAPTOP, GUEST | {"role": "ordinary"}]
+    clone.targets = ""
     arrange(clone, home)
+    clone.settings = clone.settings | {"raftpi_log_level": "debug"}
     boards, files = dict(vars(clone)), tmp_path_factory.mktemp("files") / "home"
     shutil.copytree(home, files, symlinks=True)
 
@@ -119,14 +151,17 @@ def test_each_command_with_each_way_to_answer(new_clone, home, tmp_path_factory,
         shutil.copytree(files, home, symlinks=True)
         vars(clone).update(boards, is_incomplete=command == RESTORE)
         before = protected_files(home)
-        code = clone.make(f"{command} {words}", answer)
+        code = clone.make(f"{command or clone.targets} {words}", answer)
         if not clone.played:
             assert (code, protected_files(home)) == (1, before), clone.printed
             return "-"
         if clone.played != ["partial"]:
             return "R"
         assert (code, clone.applied) == (1, boards["applied"])
-        assert paths.INVENTORY.read_bytes() == before[0]
+        if name != "silent_member":
+            assert clone.variables["_raftpi_keeps_settings"]
+            assert protected_files(home)[:2] == before[:2]
+            assert LOG_LEVEL_HASH not in str(protected_files(home)[2])
         return "a"
 
     found = ["".join(outcome(command, *way) for way in WAYS) for command in COMMANDS]

@@ -12,8 +12,13 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from installer import checks, credentials, inventory, login, next_steps, paths, request, yaml_text
-from installer.board import from_result, with_cluster
+from installer import paths, yaml_text
+from installer.computer import credentials, inventory
+from installer.facts.board import from_result, with_cluster
+from installer.facts.request import Request
+from installer.prepare import checks, command_line, login
+from installer.record import next_steps
+from installer.session import Session
 from raftpi.errors import UsageError
 from tests import ROOT
 from tests.deployment.installer.boards import NOW_S, board, probe_result, state
@@ -58,6 +63,12 @@ def test_the_fastest_model_leads_and_one_board_decides_for_wifi():
     assert text.count("raftpi_priority") == 1
     assert "ansible_user: anna\n    raftpi_people: [anna]\n    raftpi_timing: wifi\n" in text
     assert "raftpi_lamp:" not in text
+
+
+def test_beside_a_model_that_is_not_known_no_board_gets_a_priority():
+    models = ("Zero 2 W Rev 1.0", "4 Model B Rev 1.5", "Zero 3 W Rev 1.0")
+    boards = [board(f"pi{n}.local", model=f"Raspberry Pi {one}") for n, one in enumerate(models)]
+    assert "raftpi_priority" not in str(inventory.first_hosts(boards))
 
 
 def test_a_new_inventory_opens_the_gateway_only_in_a_comment():
@@ -158,7 +169,7 @@ def test_sudo_may_speak_any_language():
 def test_the_advice_for_a_board_that_is_not_found_names_imager_and_wifi():
     text = "ssh: Could not resolve hostname a.local: Name or service not known"
     (found,) = checks.login_problems([from_result(probe_result("a") | {"login": {"msg": text}})])
-    for cause in ("Imager 2.0", "2.4 GHz", "mixed WPA2/WPA3"):
+    for cause in ("Imager 2.0.12", "2.4 GHz", "mixed WPA2/WPA3"):
         assert cause in found
 
 
@@ -180,8 +191,8 @@ def test_a_name_that_is_not_found_is_tried_again_first():
     unknown = silent("pi2.local", "ssh: Could not resolve hostname pi2.local")
     assert "\n    Try again first" in checks.login_problems([unknown])[0]
     answers = iter([[unknown], [board("pi2.local")]])
-    with ExitStack() as stack:
-        (found,) = login.log_in(SimpleNamespace(probe=answers.__next__), stack)
+    ansible = SimpleNamespace(probe=answers.__next__, inventories=())
+    (found,) = login.log_in(Session(Request(), ansible, ExitStack()), [])
     assert found.is_usable
 
 
@@ -260,7 +271,7 @@ def test_ansible_gets_a_locale_that_exists(own, used):
 def test_a_word_that_would_have_no_effect_is_refused(words, expected, monkeypatch):
     monkeypatch.setattr(paths, "PLAYBOOKS", ROOT / "ansible")
     with pytest.raises(UsageError, match=expected):
-        request.parse(words.split())
+        command_line.parse(words.split())
 
 
 def make(*words):

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from installer.old_addresses import reminders
+from installer.facts.old_addresses import reminders
 from tests.deployment.installer.boards import state
 
 STATIC, OLD = "10.0.0.2/24", "10.0.0.167/24"

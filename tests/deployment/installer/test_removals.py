@@ -5,9 +5,10 @@ from dataclasses import replace
 import pytest
 
 from installer import __main__ as command
-from installer import credentials, paths, playbooks
+from installer import paths, playbooks
+from installer.computer import credentials
 from installer.playbooks import Ansible, FullCards
-from installer.removals import UNTIL_HEARD
+from installer.record.removals import UNTIL_HEARD
 from raftpi.errors import UsageError
 from tests.deployment.installer.boards import LAPTOP, state
 
@@ -23,6 +24,7 @@ class Cluster:
         self.clients, self.people = [LAPTOP, LOST], ["anna", "lodger"]
         self.installed = dict.fromkeys(HOSTS, (self.clients, self.people))
         self.removed = dict.fromkeys(HOSTS, ())
+        self.hosts = HOSTS
         self.off, self.full, self.failures, self.played = "", "", {}, []
 
     def remove(self):
@@ -53,7 +55,7 @@ class Cluster:
         self.fail(words[0])
         if words[0] == "describe-access.yml":
             usual = {"entries": self.clients, "people": ", ".join(self.people)}
-            return {"report": [usual | {"host": host} for host in HOSTS]}
+            return {"report": [usual | {"host": host} for host in self.hosts]}
         limit = words[words.index("--limit") + 1].split(",") if "--limit" in words else HOSTS
         hosts = [host for host in HOSTS if host in limit]
         if self.full in hosts:
@@ -114,6 +116,14 @@ def test_a_run_that_ends_early_names_them(cluster, step, error, code):
     cluster.remove()
     cluster.failures = {step: error}
     assert cluster.make() == (code, BOTH)
+
+
+@pytest.mark.parametrize("people", [["anna", "lodger"], ["anna"]])
+def test_a_deleted_board_removes_no_person(cluster, people):
+    cluster.hosts, cluster.people = HOSTS[:2], people
+    cluster.failures = {"probe": UsageError("its host key has changed")}
+    removed = "Still accepted: the user lodger (group raftpi)"
+    assert cluster.make() == (1, "its host key has changed" if "lodger" in people else removed)
 
 
 def test_a_failure_after_the_removal_names_nothing(cluster):

@@ -11,13 +11,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from installer import (
-    clone_cluster,
-    credentials,
-    known_clusters,
-    paths,
-    show_key,
-)
+from installer import paths, show_key
+from installer.computer import clone_cluster, credentials, known_clusters
+from installer.prepare import contact
 from raftpi.client.find_cluster import CLUSTER_VARIABLES
 from raftpi.errors import UsageError
 from raftpi.transport.keys import make_key_pair
@@ -76,6 +72,8 @@ class Boards(StandIn):
 class Computer:
     def __init__(self, home, monkeypatch):
         self.home, self.first, self._patch = home, home / ".config/raftpi", monkeypatch
+        # The directories of the clusters that answer.
+        self.running = set()
 
     def enter(self, clone):
         playbooks = self.home / clone / "ansible"
@@ -87,15 +85,21 @@ class Computer:
                 self._patch.setattr(paths, name, playbooks / path.name)
         self._patch.setattr(paths, "PLAYBOOKS", playbooks)
 
-    def make(self, clone, boards, words="", *, replaces=False, has_terminal=True):
-        """Run a command in a clone. Return how often it has asked about replacing a cluster."""
+    def make(self, clone, boards, words="", *, replaces=False, has_terminal=True, typed=None):
+        """Run a command in a clone. Return how often it has asked which cluster the boards are.
+
+        The owner chooses the first silent cluster if she `replaces` one, or else a further cluster.
+        What is `typed` takes the place of that choice.
+        """
         questions = []
 
         def answer(question):
-            if "Do they replace" not in question:
+            if not re.match("Which cluster|Are they a further", question):
                 return "y"
             questions.append(boards.node_key)
-            return "y" if replaces else ""
+            count = len(known_clusters.directories()) - len(self.running)
+            choice = "y" if "[y/N]" in question else "1" if replaces else str(count + 1)
+            return choice if typed is None else typed
 
         self.enter(clone)
         self._patch.setattr(sys.stdin, "isatty", lambda: has_terminal)
@@ -122,7 +126,9 @@ def computer(home, monkeypatch):
     for name in CLUSTER_VARIABLES:
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr(credentials, "check_cluster", lambda: (True, ""))
-    return Computer(home, monkeypatch)
+    found = Computer(home, monkeypatch)
+    monkeypatch.setattr(contact, "running", found.running.intersection)
+    return found
 
 
 @pytest.fixture
@@ -180,6 +186,60 @@ def test_the_answer_outlasts_an_interruption(computer, house, replaces):
     assert computer.known() == [house.node_key]
     assert computer.make("new", boards) == 0
     assert computer.known() == [house.node_key] * (not replaces) + [boards.node_key]
+
+
+@pytest.mark.parametrize("typed", ["", "y", "n", "0", "3", "1 2"])
+@pytest.mark.parametrize("has_inventory", [False, True])
+def test_only_a_number_of_the_list_is_a_choice(computer, house, has_inventory, typed):
+    before, boards = computer.first_files(), Boards()
+    paths.KNOWN_CLUSTER.unlink()
+    with pytest.raises(UsageError, match="No board was changed"):
+        computer.make("house" if has_inventory else "new", boards, NAMES, typed=typed)
+    assert (computer.first_files(), boards.node_key) == (before, "")
+    assert (paths.INVENTORY.exists(), paths.KNOWN_CLUSTER.exists()) == (has_inventory, False)
+    assert not (computer.first / "clusters").exists()
+
+
+@pytest.mark.parametrize("how", ["new clone", "own clone", "after a choice"])
+def test_a_cluster_that_answers_is_never_replaced(computer, house, how):
+    clone, boards = "house" if how == "own clone" else "new", Boards()
+    if how == "after a choice":
+        boards.is_interrupted = True
+        with pytest.raises(KeyboardInterrupt):
+            computer.make(clone, boards, NAMES, replaces=True)
+    before = computer.first_files()
+    computer.running.add(computer.first)
+    if how != "new clone":
+        with pytest.raises(UsageError, match=r"(?s)still answers.*without YES=1"):
+            computer.make(clone, boards, "YES=1 FORCE=1")
+    with pytest.raises(UsageError, match="No board was changed"):
+        computer.make(clone, boards, NAMES, typed="")
+    assert computer.make(clone, boards, NAMES, typed="y") == 1
+    assert computer.first_files()["trusted.toml"] == before["trusted.toml"]
+    assert computer.first_files()["token"] == before["token"]
+    assert computer.known() == [house.node_key, boards.node_key]
+
+
+def test_the_list_has_only_the_silent_clusters(computer, house, school, capsys):
+    computer.running.add(computer.first)
+    capsys.readouterr()
+    new = Boards()
+    assert computer.make("new", new, NAMES, typed="1") == 1
+    assert computer.known() == [house.node_key, new.node_key]
+    printed = capsys.readouterr().out
+    assert f"cannot replace the cluster with pi1 in {computer.first}, which" in printed
+    assert re.findall(r"    \d\. (.*)", printed) == [
+        f"They replace the cluster with pi1 in {computer.first}/clusters/school, which does not "
+        "answer.",
+        "They are a further cluster.",
+    ]
+
+
+def test_boards_without_a_trusted_toml_are_known_by_their_own_keys(computer, house):
+    computer.running.add(computer.first)
+    wanted = {"clients": house.clients}
+    house.describe = lambda *_, **__: three(trusted=None, node_key=house.node_key, wanted=wanted)
+    assert computer.make("house", house) == 0
 
 
 def test_a_run_that_could_not_ask_leaves_the_question_open(computer, house):

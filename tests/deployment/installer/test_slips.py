@@ -2,7 +2,9 @@
 
 import pytest
 
-from installer import inventory, paths, slips
+from installer import paths
+from installer.computer import inventory
+from installer.prepare import slips
 from raftpi.errors import UsageError
 from tests import ROOT
 

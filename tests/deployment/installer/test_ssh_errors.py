@@ -2,8 +2,10 @@
 
 import pytest
 
-from installer import checks, login
-from installer.board import from_result, with_cluster
+from installer.facts.board import from_result, with_cluster
+from installer.facts.request import Request
+from installer.prepare import checks, login
+from installer.session import Session
 from raftpi.errors import UsageError
 from tests.deployment.installer.boards import NOW_S, board, probe_result
 
@@ -90,5 +92,5 @@ def test_a_message_gets_its_remedy(monkeypatch, message, answer, is_silent):
 def test_an_agent_with_many_keys_is_no_reason_to_write_a_card():
     boards = with_cluster([board("pi1.local", installed="yes", time_s=NOW_S), failing(TOO_MANY)])
     with pytest.raises(UsageError, match="IdentitiesOnly yes") as raised:
-        login.wait_until_ready(None, boards, "Write its SD card.", allows_silent=True)
+        login.wait_until_ready(Session(Request(), None, None), boards, allows_silent=True)
     assert "SD card" not in str(raised.value)

@@ -12,7 +12,8 @@ from typing import Any, get_args
 
 from prometheus_client.core import Metric
 
-from installer import access, rebuild
+from installer.facts import access
+from installer.prepare import rebuild
 from raftpi.attribution import pack_attribution, pack_date, pack_key, unpack_attribution
 from raftpi.cli.arguments import build
 from raftpi.cli.commands.status import StatusView, WearView

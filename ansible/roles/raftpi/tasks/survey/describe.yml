@@ -1,5 +1,5 @@
 ---
-# For `make boards` (installer/state.py): what a board has, and what the inventory wants of it. This
+# For `make boards` (installer/facts/state.py): what a board has, and what the inventory wants of it. This
 # changes nothing, and also works with an inventory that is just enough to log in.
 - name: Find an address at which this computer reaches the board
   ansible.builtin.import_tasks: survey/find_usable_address.yml

@@ -1,5 +1,5 @@
 ---
-# For `make boards` (installer/removals.py). This also works if a board has no id or does not answer.
+# For `make boards` (installer/record/removals.py). This also works if a board has no id or does not answer.
 - name: Describe the keys, tokens and people of the inventory
   ansible.builtin.set_fact:
     raftpi_access_description:

@@ -1,0 +1,1 @@
+"""Step 3: show the plan, and get the answers of the owner. It writes no file."""
