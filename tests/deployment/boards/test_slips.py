@@ -30,8 +30,9 @@ from tests.deployment.boards.repair_steps import (
     switch_on,
     verdict,
 )
-from tests.deployment.boards.second_week import RAFTPI
+from tests.deployment.boards.second_week import RAFTPI, from_page
 from tests.deployment.boards.services import DAEMON, is_active
+from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
@@ -214,3 +215,38 @@ def test_a_new_board_with_too_little_memory_gets_a_warning(household):
     assert_names(laptop.answer("make boards", "n"), "memory of pi15 is too small for the data")
     inventory_of(household).write_text(before)
     FIFTH.remove()
+
+
+def test_no_slip_gives_the_place_of_the_home_to_other_boards(household):
+    """Without its note, the clone counts as a new clone."""
+    laptop, trusted = household.laptop, household.laptop.home / ".config/raftpi/trusted.toml"
+    cron_line = blocks("docs/BACKUP.md", "text", "--keep")[0].split(maxsplit=5)[5].strip()
+    saves_home = f"rm -rf ~/backups; mkdir ~/backups\n{cron_line}\nzgrep -q mode ~/backups/*"
+    for board in BOARDS:
+        edit_inventory(
+            household, rf"({board.name}:\n +ansible_host:) .*", rf"\1 {board.name}.local"
+        )
+    laptop.run(
+        f"{RAFTPI} backup ~/keys.jsonl.gz; mv ansible/inventory.yml ansible/known-cluster.json ~"
+    )
+    before = trusted.read_text()
+
+    household.write_card(FOURTH)
+    assert_names(laptop.answer(f"make boards BOARDS={FOURTH.name}.local", "y"), "still answers")
+    assert trusted.read_text() == before
+    laptop.run(saves_home)
+    FOURTH.remove()
+    laptop.run("rm -r ~/.config/raftpi/clusters ansible/known-cluster.json ~/.ssh/known_hosts")
+
+    laptop.run("mv ~/inventory.yml ansible")
+    Board.cut_together(BOARDS)
+    for board in BOARDS:
+        household.write_card(board)
+    for answer in ("", "1"):
+        with laptop.start(from_page("BACKUP.md", "make boards-restore")) as terminal:
+            terminal.wait_for("Type a number")
+            terminal.type(f"{answer}\n")
+            assert (terminal.finish(900) == 0) == bool(answer), terminal.text[-6000:]
+        assert (trusted.read_text() != before) == bool(answer)
+    assert laptop.run(f"{RAFTPI} get mode 2>/dev/null").strip() == "eco"
+    laptop.run(saves_home)
