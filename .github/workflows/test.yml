@@ -24,7 +24,7 @@ jobs:
       # Tests wait until killed processes are gone, so process 1 must collect orphans.
       options: --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The compatibility tests take the code of earlier releases from the history.
           fetch-depth: 0
@@ -32,7 +32,7 @@ jobs:
       - name: Let git read the clone, whose folder belongs to a user outside the container
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install Node.js, with which JavaScript is checked
-        uses: actions/setup-node@v6
+        uses: actions/setup-node@v7
         with:
           node-version: 26
       # GitHub sets the variable CI, so a test fails if it misses a program.
