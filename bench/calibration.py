@@ -15,6 +15,10 @@ REFERENCE_S = 0.011
 REPEAT_COUNT = 21
 
 
+class MachineTooSlow(Exception):
+    """This machine is slower than the core that it is to simulate."""
+
+
 def fixed_work() -> None:
     """Format KEY_COUNT keys, store them in a dictionary, and read each back, PASS_COUNT times.
 
@@ -38,12 +42,11 @@ def measure_work_s(clock_s: Callable[[], float] = time.thread_time) -> float:
 def own_factor(reference_factor: float, work_s: float) -> float:
     """Convert a multiple of the reference core's time into a multiple of this machine's time.
 
-    `work_s` is what the fixed work takes here. Raises RuntimeError if this machine is slower than
-    the core that it is to simulate.
+    `work_s` is what the fixed work takes here. Raises MachineTooSlow.
     """
     wanted_s = reference_factor * REFERENCE_S
     if work_s > wanted_s:
-        raise RuntimeError(
+        raise MachineTooSlow(
             f"this machine needs {work_s * 1000:.1f} ms for the fixed work, "
             f"so it cannot simulate a core that needs {wanted_s * 1000:.1f} ms"
         )

@@ -3,7 +3,8 @@
 Each system has its own cluster and network. Their calls mostly wait, so they run at the same time.
 etcd runs twice, with a client of the board's own member and with one of the leader, and the better
 figure counts. With `--slow-cores`, both systems run as if a Pi 4 led two Zero 2 W.
-Their speed is calibrated before each measurement, as `calibration.py` describes.
+Their speed is calibrated before each measurement, as `calibration.py` describes. A machine that
+is too slow for that leaves the rows out.
 """
 
 import argparse
@@ -109,7 +110,10 @@ def calibrate(boards: Iterable[Boards], speed: float) -> float:
 
 
 def measure(options: argparse.Namespace) -> Found:
-    """Print each figure, and return all. Raises RuntimeError if there was an election."""
+    """Print each figure, and return all.
+
+    Raises MachineTooSlow, and RuntimeError if there was an election.
+    """
     systems = dict(options.systems)
     if "etcd" in systems:
         systems[AT_LEADER] = EtcdAtLeader
@@ -214,7 +218,11 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
 
 def main() -> None:
     options = parse(sys.argv[1:])
-    found = measure(options)
+    try:
+        found = measure(options)
+    except calibration.MachineTooSlow as reason:
+        print(f'The rows of "{profile_of(options.slow_cores)}" are left out: {reason}.')
+        return
     keep_better_of_etcd(found)
     _print_medians(found)
     if options.store:

@@ -91,9 +91,12 @@ class Etcd(Cluster):
         return self._start_on_board(node, words, CLIENTS)
 
     def library_ms(self, operation: str, seconds: float, *, is_async: bool) -> float:
+        libraries = ["aetcd" if is_async else "pyetcd"]
+        if is_async and (CLIENTS / "etcd_client").exists():  # not every Python has a build of it
+            libraries.append("etcd_client_py")
         return min(
             self._program_ms([library, operation, seconds, self._plain(self.leader)], [CLIENTS])
-            for library in (("aetcd", "etcd_client_py") if is_async else ("pyetcd",))
+            for library in libraries
         )
 
     def fill_ms(self, prefix: str) -> float:

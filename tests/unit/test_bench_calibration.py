@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from bench import calibration, on_a_board, report
+from bench import calibration, on_a_board, report, results
 from tests import ROOT
 
 
@@ -28,8 +28,30 @@ def test_a_slower_machine_gets_smaller_factors(monkeypatch, work_ms, speed, fact
 
 
 def test_a_machine_cannot_simulate_a_faster_core():
-    with pytest.raises(RuntimeError, match=r"needs 50\.0 ms .* a core that needs 44\.0 ms"):
+    with pytest.raises(
+        calibration.MachineTooSlow, match=r"needs 50\.0 ms .* a core that needs 44\.0 ms"
+    ):
         calibration.own_factor(4, 0.05)
+
+
+def test_a_slow_machine_leaves_the_rows_out_and_says_so(monkeypatch, capsys):
+    monkeypatch.setattr(calibration, "measure_work_s", lambda: 0.05)
+    monkeypatch.setattr(on_a_board, "parse", lambda _: SimpleNamespace(slow_cores=1, store=True))
+    monkeypatch.setattr(on_a_board, "measure", lambda _: on_a_board.calibrate([], 1))
+    on_a_board.main()
+    assert "are left out: this machine needs 50.0 ms" in capsys.readouterr().out
+
+
+def test_the_pages_mark_the_rows_that_a_slow_machine_left_out(monkeypatch):
+    stored = results.read()
+    for profile in (report.SLOW_BOARD, report.SLOWER_BOARD):
+        stored["results"].pop(profile, None)
+    monkeypatch.setattr(results, "read", lambda: stored)
+    performance, readme = map(report.updated, report.PAGES)
+    assert "| one write on a Zero 2 W, simulated | not measured | not measured | |" in readme
+    assert performance.count("| not measured | not measured |") == 4
+    assert report.TOO_SLOW in performance
+    assert "the machine needed" not in performance
 
 
 def test_the_page_says_how_its_figures_were_calibrated():
