@@ -1,6 +1,6 @@
-"""Download Debian's arm64 packages with this machine's apt, and unpack them.
+"""Download Debian's packages for ARM with this machine's apt, and unpack them.
 
-No arm64 program is executed, so this takes seconds, and needs neither binfmt_misc nor a chroot.
+No ARM program is executed, so this takes seconds, and needs neither binfmt_misc nor a chroot.
 `system_files` replaces what the installation scripts of the packages would do.
 """
 
@@ -72,25 +72,26 @@ EXCLUDED_PATHS = (
     "./usr/share/zoneinfo/*",
 )
 DOWNLOAD_LIMIT_S = 600
+UNPACK_LIMIT_S = 600
 UNPACK_THREADS = 2
 
 
-def update(directory: Path) -> None:
-    """Download the package lists. `download` and `download_kernel` need them.
+def update(directory: Path, suite: str = SUITE, architecture: str = "arm64") -> None:
+    """Download the package lists. The other downloads need them.
 
     Raises CommandFailed.
     """
-    settings = _write_apt_settings(directory)
+    settings = _write_apt_settings(directory, suite, architecture)
     run(["apt-get", "-c", settings, "-qq", "update"], timeout_s=DOWNLOAD_LIMIT_S)
 
 
-def download(directory: Path) -> list[Path]:
+def download(directory: Path, packages: tuple[str, ...] = PACKAGES) -> list[Path]:
     """Download the packages with their dependencies. Return the .deb files.
 
     Raises CommandFailed.
     """
     settings = str(directory / "apt.conf")
-    fetch = ["apt-get", "-c", settings, "-qq", "-y", "--download-only", "install", *PACKAGES]
+    fetch = ["apt-get", "-c", settings, "-qq", "-y", "--download-only", "install", *packages]
     run(fetch, timeout_s=DOWNLOAD_LIMIT_S)
     return sorted((directory / "cache/archives").glob("*.deb"))
 
@@ -104,9 +105,15 @@ def download_kernel(directory: Path) -> Path:
     settings = directory / "apt.conf"
     depends = run(["apt-cache", "-c", settings, "depends", KERNEL])
     name = next(line.split()[-1] for line in depends.splitlines() if "Depends: linux-im" in line)
+    return download_alone(directory, name)
+
+
+def download_alone(directory: Path, name: str) -> Path:
+    """Download a package without its dependencies. Return the .deb file. Raises CommandFailed."""
+    settings = directory / "apt.conf"
     fetch = ["env", "-C", str(directory), "apt-get", "-c", str(settings), "-qq", "download", name]
     run(fetch, timeout_s=DOWNLOAD_LIMIT_S)
-    return next(directory.glob("linux-image-*.deb"))
+    return next(directory.glob(f"{name}_*.deb"))
 
 
 def unpack(debs: list[Path], root: Path) -> None:
@@ -126,22 +133,25 @@ def unpack_some(
     options = " ".join(f"'--exclude={pattern}'" for pattern in excluded)
     chosen = " ".join(f"'{pattern}'" for pattern in only)
     tar = f"tar -x -C '{root}' --keep-directory-symlink --wildcards {options} {chosen}"
-    run(["bash", "-c", f"set -o pipefail; dpkg-deb --fsys-tarfile '{deb}' | {tar}"])
+    run(
+        ["bash", "-c", f"set -o pipefail; dpkg-deb --fsys-tarfile '{deb}' | {tar}"],
+        timeout_s=UNPACK_LIMIT_S,
+    )
 
 
-def _write_apt_settings(directory: Path) -> Path:
-    """Write settings with which apt knows only arm64 and no installed packages."""
+def _write_apt_settings(directory: Path, suite: str, architecture: str) -> Path:
+    """Write settings with which apt knows only one architecture and no installed packages."""
     for part in ("state/lists/partial", "cache/archives/partial"):
         (directory / part).mkdir(parents=True)
     (directory / "state/status").touch()
     keys = "/usr/share/keyrings/debian-archive-keyring.gpg"
     (directory / "sources.list").write_text(
-        f"deb [signed-by={keys}] {MIRROR} {SUITE} main\n"
-        f"deb [signed-by={keys}] {SECURITY_MIRROR} {SUITE}-security main\n"
+        f"deb [signed-by={keys}] {MIRROR} {suite} main\n"
+        f"deb [signed-by={keys}] {SECURITY_MIRROR} {suite}-security main\n"
     )
     settings = {
-        "APT::Architecture": "arm64",
-        "APT::Architectures": "arm64",
+        "APT::Architecture": architecture,
+        "APT::Architectures": architecture,
         "APT::Install-Recommends": "false",
         "APT::Sandbox::User": "root",
         "Acquire::Languages": "none",
