@@ -83,7 +83,8 @@ function excerpt(text, others) {
     const start = Math.max(end, at - CONTEXT_LENGTH, text.slice(0, Math.min(at, text.length - 1)).lastIndexOf('\n') + 1);
     const lineEnd = text.indexOf('\n', at + 1);
     const next = Math.min(at + CONTEXT_LENGTH, lineEnd < 0 ? text.length : lineEnd);
-    shown += (start > end ? '…' : '') + text.slice(start, next);
+    const gap = shown && text.slice(end, start).includes('\n') ? '…\n' : '…';
+    shown += (start > end ? gap : '') + text.slice(start, next);
     end = next;
   }
   return end < text.length ? `${shown}…` : shown;

@@ -294,5 +294,5 @@ def test_long_earlier_values_show_where_they_differ(open_editor, client):
         client.put("long", f"{'# comment' * 20}\nlow: {low}\n{'more' * 30}\nhigh: {high}\n")
     editor = open_editor(**PHONE)
     editor.open("long")
-    shown = ["…low: 17…high: 22…", "…low: 18…high: 21…", "…low: 17…high: 21…"]
+    shown = ["…low: 17… high: 22…", "…low: 18… high: 21…", "…low: 17… high: 21…"]
     expect(editor.earlier.get_by_role("button")).to_have_text(shown)
