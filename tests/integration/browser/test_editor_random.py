@@ -19,12 +19,14 @@ STEP_COUNT = 70
 KEYS = ("Enter", "Enter", "Control+Enter", "Tab", "Shift+Tab", "Space", "Escape")
 # Notes each press of a button, with what the dialog has shown at that moment. Keys that
 # come after the dialog has closed are dropped, because they would open it again.
-NOTE_PRESSES = """() => {
+NOTE_PRESSES = """async () => {
+  const { areAnswersDelayed } = await import('/static/editor/answers.js');
   window.presses = [];
   addEventListener('click', ({ target }) => {
     const text = (selector) => document.querySelector(`dialog[open] ${selector}`)?.textContent;
     const button = target.closest('button');
-    if (!button || button.ariaDisabled === 'true') return;
+    // A button takes answers again one frame before it is drawn so.
+    if (!button || (button.ariaDisabled === 'true' && areAnswersDelayed())) return;
     presses.push({ label: button.textContent, present: text('pre') ?? null });
   }, { capture: true });
   addEventListener('keydown', (event) => {
@@ -214,7 +216,7 @@ class Trial:
         elif "unknown" not in after["outcomes"]:
             assert self.writes == []
             if after["state"] == "closed" and before["text"] != self.opened_with:
-                assert labels & {"Cancel", "Close", "Discard mine"}
+                assert labels & {"Cancel", "Close", "Discard mine"}, (step.__name__, before, after)
 
 
 def visible(text):
