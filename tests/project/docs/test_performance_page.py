@@ -51,7 +51,7 @@ def test_a_table_has_medians_ranges_ratios_elections_and_failures() -> None:
         "puts500": {"raftpi": {"value": [13672] * 3}, "etcd": {"failures": [1] * 3}},
     }
     assert report.table({"card": found}, [report.PUT, report.PUT_COST, report.PUTS_500])[2:] == [
-        "| one write | 1.3 ms (1 to 9) | 0.85 ms | 1.48 |",
+        "| one write | 1.3 ms (1 to 9) | 0.85 ms | 1.53 |",
         "| leader's processor time for a write, 1 client | 600 µs | 800 µs | 0.75 |",
         "| writes per second, 500 clients | 14,000 | failed |  |",
         "",
