@@ -118,6 +118,7 @@ def test_no_slip_empties_a_value_or_drops_typed_text(open_editor, client):
     assert not editor.page.evaluate(ASKS_BEFORE_UNLOAD)
 
 
+@pytest.mark.soak
 def test_failures_are_in_view_on_a_low_screen(open_editor, client):
     for number in range(10):
         client.put("lines", f"{number}\n" * 30)

@@ -26,6 +26,7 @@ def editor(open_editor, client):
     return editor
 
 
+@pytest.mark.soak
 def test_a_press_stays_with_its_row_and_a_key_is_never_there_twice(editor, client):
     editor.page.mouse.move(*centre(editor.button("a2")))
     editor.page.mouse.down()
