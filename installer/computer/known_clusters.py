@@ -11,12 +11,7 @@ from collections.abc import Set
 from pathlib import Path
 
 from installer import paths
-from raftpi.client.find_cluster import (
-    DEFAULT_KEY,
-    FURTHER_CLUSTERS,
-    cluster_label,
-    known_directories,
-)
+from raftpi.client.find_cluster import DEFAULT_KEY, FURTHER_CLUSTERS, known_directories
 from raftpi.system.durable_file import replace_file
 from raftpi.transport.keys import TRUST_NAME
 
@@ -30,12 +25,6 @@ def first_directory() -> Path:
 def directories() -> list[Path]:
     """Return those between which `raftpi` does not choose. Raises UsageError."""
     return known_directories(first_directory())
-
-
-def label(directory: Path) -> str:
-    """Return how messages name its cluster. Two clusters may have boards with the same names."""
-    text = cluster_label(str(directory / KEY_NAME))
-    return text if str(directory) in text else f"{text} in {directory}"
 
 
 def node_keys(trusted: bytes) -> set[str]:

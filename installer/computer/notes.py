@@ -28,13 +28,15 @@ class EmptyCluster(Enum):
 class ClusterNote(NamedTuple):
     """`is_assumed` is true for a further cluster about which the owner could not be asked yet.
 
-    `expects_new_keys` is true while the boards may have node keys that the directory lacks.
+    `expects_new_keys` is true while the boards may have node keys that the directory lacks. They
+    must then have one of the `cluster_ids`, unless there are none, as for a cluster yet to be made.
     """
 
     directory: Path
     node_keys: set[str]
     is_assumed: bool
     expects_new_keys: bool
+    cluster_ids: Set[str]
 
 
 def read_known_access() -> set[str]:
@@ -102,24 +104,29 @@ def read_cluster() -> ClusterNote | None:
         own = known_clusters.first_directory() / document["directory"]
         is_own = document["clone"] == str(paths.PLAYBOOKS.parent)
         flags = document["is_assumed"], document["expects_new_keys"]
-        return ClusterNote(own, set(document["node_keys"]), *flags) if is_own else None
+        ids = set(document.get("cluster_ids", []))
+        return ClusterNote(own, set(document["node_keys"]), *flags, ids) if is_own else None
     except DAMAGE:
         return None
 
 
 def write_cluster(
-    directory: Path, *, is_assumed: bool = False, expects_new_keys: bool = False
+    directory: Path,
+    *,
+    is_assumed: bool = False,
+    expects_new_keys: bool = False,
+    cluster_ids: Set[str] = frozenset(),
 ) -> None:
     """Note that the cluster in this directory is that of this clone."""
     keys = known_clusters.node_keys_in(directory)
-    if ClusterNote(directory, keys, is_assumed, expects_new_keys) != read_cluster():
+    if ClusterNote(directory, keys, is_assumed, expects_new_keys, cluster_ids) != read_cluster():
         document = {
             "clone": str(paths.PLAYBOOKS.parent),
             "directory": str(directory.relative_to(known_clusters.first_directory())),
             "node_keys": sorted(keys),
             "is_assumed": is_assumed,
             "expects_new_keys": expects_new_keys,
-        }
+        } | ({"cluster_ids": sorted(cluster_ids)} if cluster_ids else {})
         replace_file(paths.KNOWN_CLUSTER, _as_json(document))
 
 

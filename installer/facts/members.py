@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from installer.facts.state import State, Table, cluster_of
+from installer.rules.cluster import nodes_in
 from installer.rules.members import listed_by_most
 
 
@@ -41,6 +42,14 @@ def current(states: Sequence[State]) -> list[State]:
 def node_keys(states: Sequence[State]) -> set[str]:
     """Return the public keys of all nodes that the members trust."""
     return {key for state in current(states) for key in state.node_keys}
+
+
+def cluster_ids(states: Sequence[State]) -> set[str]:
+    """Return the ids of the clusters that the running daemons of these boards belong to."""
+    own = [
+        one for state in states for one in nodes_in(state.text("status")) if one["id"] == state.id
+    ]
+    return {one["cluster_id"] for one in own if int(one.get("cluster_id") or "0", 16)}
 
 
 def are_all(states: Sequence[State]) -> bool:

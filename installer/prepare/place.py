@@ -12,6 +12,7 @@ from installer.facts.gathered import KnownCluster, Place
 from installer.facts.request import Request
 from installer.facts.state import State
 from installer.prepare import contact
+from raftpi.client.find_cluster import cluster_label
 
 
 def find(states: Sequence[State], request: Request) -> Place:
@@ -32,8 +33,9 @@ def find(states: Sequence[State], request: Request) -> Place:
     if own and note and not own_keys:
         can_ask_now = note.is_assumed and request.is_interactive
         return Place(str(own), _candidates() if can_ask_now else ())
+    is_same = note and (not note.cluster_ids or note.cluster_ids & members.cluster_ids(states))
     # Without its inventory, a clone may be on its way to other boards.
-    gives_keys = note and (not keys or note.expects_new_keys) and inventory.exists()
+    gives_keys = note and (not keys or (note.expects_new_keys and is_same)) and inventory.exists()
     if own and gives_keys and (is_insecure or not contact.running([own])):
         return Place(str(own))
     if is_insecure or known_clusters.numbered_copies(keys):
@@ -44,6 +46,4 @@ def find(states: Sequence[State], request: Request) -> Place:
 def _candidates() -> list[KnownCluster]:
     directories = known_clusters.directories()
     running = contact.running(directories)
-    return [
-        KnownCluster(str(one), known_clusters.label(one), one in running) for one in directories
-    ]
+    return [KnownCluster(str(one), cluster_label(one), one in running) for one in directories]

@@ -13,7 +13,7 @@ from installer.facts.members import current
 from installer.facts.state import State
 from installer.paths import COMMAND
 from installer.rules.record import identity
-from raftpi.client.find_cluster import choosing_line
+from raftpi.client.find_cluster import choosing_line, cluster_label
 
 NO_ACCESS = (
     "The inventory lists no key of this computer. To add one, run `make boards` in a terminal."
@@ -134,7 +134,7 @@ def _choice_advice() -> str:
     lines = [SEVERAL_CLUSTERS.format(choosing_line("RAFTPI_KEY", str(own)))]
     for one in others:
         line = choosing_line("RAFTPI_KEY", str(one / own.name))
-        lines += [f"For {known_clusters.label(one)}:", f"    {line}"]
+        lines += [f"For {cluster_label(one)}:", f"    {line}"]
     return "\n".join([*lines, "To forget a cluster, delete the trusted.toml beside its key."])
 
 

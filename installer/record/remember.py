@@ -42,7 +42,9 @@ def place(facts: Facts, answers: Answers) -> None:
         return
     keys, note = members.node_keys(facts.states), notes.read_cluster()
     if replaced := answers.get(guards.unknown_boards) or answers.get(guards.further_cluster):
-        notes.write_cluster(Path(replaced), expects_new_keys=bool(keys))
+        notes.write_cluster(
+            Path(replaced), expects_new_keys=bool(keys), cluster_ids=_lasting_ids(facts)
+        )
         return
     own = Path(facts.place.directory or known_clusters.add(keys))
     earlier = note if note and note.directory == own else None
@@ -51,6 +53,7 @@ def place(facts: Facts, answers: Answers) -> None:
         own,
         is_assumed=is_open and not facts.request.is_interactive,
         expects_new_keys=bool(earlier and earlier.expects_new_keys),
+        cluster_ids=earlier.cluster_ids if earlier and _lasting_ids(facts) else set(),
     )
 
 
@@ -70,7 +73,9 @@ def start(plan: Plan, facts: Facts, answers: Answers) -> None:
     is_insecure = any(one.wanted.is_insecure for one in states)
     makes_all_keys = not is_insecure and (rotates or not members.node_keys(states))
     if makes_all_keys and (note := notes.read_cluster()) and (own := clone_cluster.directory()):
-        notes.write_cluster(own, is_assumed=note.is_assumed, expects_new_keys=True)
+        notes.write_cluster(
+            own, is_assumed=note.is_assumed, expects_new_keys=True, cluster_ids=_lasting_ids(facts)
+        )
 
 
 def result(states: Sequence[State]) -> None:
@@ -81,3 +86,8 @@ def result(states: Sequence[State]) -> None:
     if members.are_all(states) and access.changes(states) == ([], []):
         # From now on, only another computer can bring an earlier key or token back.
         notes.write_known_access({*map(access.digest, access.wanted(states))})
+
+
+def _lasting_ids(facts: Facts) -> set[str]:
+    """Return the ids of the cluster on the boards, unless this run replaces that cluster."""
+    return set() if facts.command is Command.RESTORE else members.cluster_ids(facts.states)

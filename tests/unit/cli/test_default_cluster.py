@@ -120,7 +120,9 @@ def test_nothing_chooses_between_two_clusters_of_boards(python, words):
 
 
 def test_each_printed_line_chooses_its_cluster_of_boards(python, second, tmp_path):
-    choices = re.findall(r"with (\w+), run `export RAFTPI_KEY=(.+?)`", python("-c", SHOW_NODE))
+    choices = re.findall(
+        r"with (\w+) in \S+, run `export RAFTPI_KEY=(.+?)`", python("-c", SHOW_NODE)
+    )
     assert [name for name, _ in choices] == ["attic", "school"]
     for name, key in choices:
         assert python("-c", SHOW_NODE, RAFTPI_KEY=key) == f"{name}\n"
