@@ -27,6 +27,7 @@ If they replace a cluster, for example after the loss of all its SD cards, the p
 of that cluster on this computer will use them."""
 NOT_ASKED = "They become a further cluster. To replace a cluster, use a terminal and no YES=1."
 MUST_ASK = "Only you can say which cluster they are, so run this in a terminal, without YES=1."
+NOTHING_REMOVED = "Until then, the keys, tokens and users that you have deleted keep their access."
 NO_DATA = """\
 No board has data, but this inventory may have been used before. If you have lost a cluster, do not
 start an empty cluster, which your services and programs would use. Restore a backup instead:
@@ -101,10 +102,11 @@ def unrecorded_settings(facts: Facts) -> Question | None:
     found = settings.compare(facts.states, facts.applied)
     if not found or any(one.is_certain for one in found) or facts.request.is_dry:
         return None
+    kept = [NOTHING_REMOVED] if access.takes_away(plans.without_settings(facts)) else []
     return Question(
         "Is this inventory the newest, so that the boards should get its values?",
         outdated.settings_text(outdated.UNRECORDED, found, facts),
-        if_no=outdated.remedy(facts),
+        if_no="\n".join([outdated.remedy(facts), *kept]),
         if_unasked=f"{outdated.remedy(facts)}\nIf this inventory is right, add YES=1.",
     )
 

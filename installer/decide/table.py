@@ -1,6 +1,9 @@
 """The guards in their order, the commands that have them, and what each way to answer does.
 
-The first guard that ends the run decides whether access is still taken away.
+The position of a row matters: the first guard that ends the run decides whether access is still
+taken away. So a row with END prevents the removals of each REVOKE below it, and a row with REVOKE
+removes access in spite of each END below it. Put a guard above the first REVOKE if its finding
+makes a removal unsafe.
 """
 
 from enum import Enum, auto

@@ -12,7 +12,7 @@ APT_LOCK = re.compile(r"^/var/(lib|cache)/(apt|dpkg)/", re.MULTILINE)
 
 @dataclass(frozen=True, kw_only=True)
 class Board:
-    """A host of the inventory.
+    """A host of the inventory. `name` is its key there, and `member_name` its name in the cluster.
 
     This computer reaches it at `host`, and the other boards at `address`. `user` and `key_file` are
     "" if ssh chooses them. `facts` are those of probe.sh; there are none after a `login_error`.

@@ -59,7 +59,9 @@ class Facts:
     request: Request
     command: Command
 
-    # All boards of the inventory and of BOARDS.
+    # All boards of the inventory and of BOARDS. `name` is the host in the inventory, for --limit
+    # and advice about that file. The name in the cluster, as in `raftpi status`, is `member_name`.
+    # A state has these two as `board.name` and `wanted.name`. They differ only with raftpi_name.
     listed: Sequence[Board] = ()
     # The boards that answer. A board whose SD card is in doubt counts as off.
     states: Sequence[State] = ()

@@ -19,7 +19,10 @@ Table = Mapping[str, Any]
 
 @dataclass(frozen=True, kw_only=True)
 class Wanted:
-    """From the inventory. `id` is 0 for a board that is not in it yet."""
+    """From the inventory. `id` is 0 for a board that is not in it yet.
+
+    `name` is the board's name in the cluster, like `Board.member_name`.
+    """
 
     id: int
     name: str
