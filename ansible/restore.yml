@@ -38,7 +38,6 @@
         tasks_from: members/add_voters
       vars:
         raftpi_verb: add
-        raftpi_only_board: ""
 
     - name: Delete the copy of the backup, and print the result
       ansible.builtin.include_role:
@@ -47,4 +46,7 @@
 
 - name: Start the gateways, the LEDs and your own services
   ansible.builtin.import_playbook: site.yml
+  vars:
+    # A voter of the restored cluster may have got a new card since. Only site.yml starts that board.
+    raftpi_verb: "{{ 'replace' if raftpi_restored_hosts | default([]) else '' }}"
   when: raftpi_installs_boards and not ansible_check_mode

@@ -63,12 +63,6 @@
         tasks_from: services/own_services
       when: raftpi_one_board | default({}) is truthy or raftpi_own_tasks | default('') is truthy or raftpi_survey.has_entries
 
-    - name: Delete what a restore has left
-      ansible.builtin.include_role:
-        name: raftpi
-        tasks_from: recover/end_restore
-      when: raftpi_survey | raftpi_is_marked
-
     - name: Write all changes to the SD card
       ansible.builtin.include_role:
         name: raftpi
@@ -83,6 +77,12 @@
       ansible.builtin.debug:
         msg: "The inventory was applied to {{ ansible_play_hosts | join(', ') }}"
       when: ansible_play_hosts != ansible_play_hosts_all and inventory_hostname == ansible_play_hosts[0] and not ansible_check_mode
+
+    - name: Delete what a restore has left
+      ansible.builtin.include_role:
+        name: raftpi
+        tasks_from: recover/end_restore
+      when: raftpi_survey | raftpi_is_marked and ansible_play_hosts | length == ansible_play_hosts_all | length
 
     # `make boards` skips this tag, because it prints the verdict itself.
     - name: Print the health of the cluster

@@ -4,12 +4,15 @@ Each step can be repeated, so that an interrupted run can be too.
 """
 
 from contextlib import suppress
+from dataclasses import replace
 
 from installer.act.play import edit_inventory, play
 from installer.ask.questions import ask
 from installer.decide.decision import decide
 from installer.facts.gathered import Facts
+from installer.facts.request import Command
 from installer.playbooks import FullCards
+from installer.prepare import place
 from installer.prepare.gather import prepare, prepare_without_full_cards
 from installer.record import remember
 from installer.record.report import report
@@ -40,6 +43,9 @@ def _carry_out(session: Session, facts: Facts) -> bool:
     remember.start(plan, facts, answers)
     result = play(session, plan, facts)
 
-    if result.states and not facts.request.is_dry:
+    if result.states and facts.command is Command.OTHER:
+        # No guard has seen these boards, so they may belong to any cluster.
+        facts = replace(facts, place=place.find(result.states, facts.request))
+    elif result.states and not facts.request.is_dry:
         remember.result(result.states)
     return report(session, plan, facts, result)

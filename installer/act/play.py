@@ -20,6 +20,11 @@ from installer.playbooks import WITHOUT_VERDICT
 from installer.session import Session
 from raftpi.errors import UsageError
 
+RESTORE_MAY_BE_FINISHED = (
+    'If the restore has printed "The cluster has the keys", do not repeat it, because that could '
+    "replace the keys again. Run `make boards` instead."
+)
+
 
 class Result(NamedTuple):
     """The `states` after the playbooks, or None if there was no reason to look."""
@@ -56,7 +61,13 @@ def play(session: Session, plan: Plan, facts: Facts) -> Result:
     session.ansible.variables = {**facts.request.variables, **plan.variables}
     if facts.command is Command.BOARDS or plan.is_partial:
         return _play_without_verdict(session, plan)
-    return _play_single(session, plan, facts)
+    try:
+        return _play_single(session, plan, facts)
+    except (KeyboardInterrupt, UsageError):
+        # Nobody has seen whether the boards still have the mark.
+        if facts.request.playbook == "restore" and not facts.request.is_dry:
+            session.left.append(RESTORE_MAY_BE_FINISHED)
+        raise
 
 
 def _play_without_verdict(session: Session, plan: Plan) -> Result:
@@ -89,10 +100,24 @@ def _play_single(session: Session, plan: Plan, facts: Facts) -> Result:
     except UsageError as error:
         # One board that is off is enough for this. The others may have new keys.
         failure = error
-    if facts.command is Command.OTHER or request.is_dry:
+    if request.is_dry or (facts.command is Command.OTHER and request.playbook != "restore"):
         return Result(None, failure)
+    if facts.command is Command.OTHER:
+        return _after_restore_of_keys(session, facts, failure)
     if not has_changed:
         return Result(plan.states)
     leaving = request.leaving_host(facts.listed)
     boards = [one for one in ansible.probe() if one.is_usable and one.name != leaving]
     return Result(cards.without_doubt(ansible.describe(boards), facts.contradictions), failure)
+
+
+def _after_restore_of_keys(session: Session, facts: Facts, failure: UsageError | None) -> Result:
+    """Look at the boards for the first time. The playbook may have refused them for good reason."""
+    boards = [one for one in facts.listed if one.is_usable]
+    try:
+        states = session.ansible.describe(boards) if boards else []
+    except UsageError:
+        if not failure:
+            raise
+        states = []
+    return Result(cards.without_doubt(states, cards.contradictions(facts.listed, states)), failure)

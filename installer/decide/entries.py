@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from installer.facts.state import State, Table
 from installer.rules.entries import files_question
-from installer.rules.restore import is_restoring
+from installer.rules.restore import is_installing
 from raftpi.errors import ConfigurationError, UsageError
 from raftpi.one_board.entries import Entry, check_boards, parse_entries
 
@@ -27,7 +27,7 @@ def checked(settings: Table, boards: Sequence[str] = ()) -> list[Entry]:
 def unanswered(states: Sequence[State]) -> str:
     """Return the refusal of services that can move, lack `local_files` and are new, or ""."""
     surveys = [state.survey for state in states]
-    for state in [] if is_restoring(surveys) else states:
+    for state in [] if is_installing(surveys) else states:
         if lines := files_question(state.wanted.settings.get(VARIABLE), len(states), surveys):
             return "\n    ".join([f"In {VARIABLE}:", *lines])
     return ""

@@ -3,18 +3,19 @@
 from collections.abc import Collection, Sequence
 
 from installer.act.play import Result
+from installer.computer import clone_cluster
 from installer.decide import steps
 from installer.decide.decision import unchanged
 from installer.decide.plans import Plan
 from installer.facts import old_addresses, settings
 from installer.facts.board import Board
 from installer.facts.gathered import Facts
-from installer.facts.members import of_leader
+from installer.facts.members import node_keys, of_leader
 from installer.facts.request import Command
 from installer.facts.state import State
 from installer.record import next_steps
 from installer.rules import left_to_do as rules
-from installer.rules.restore import is_restoring
+from installer.rules.restore import is_unfinished
 from installer.session import Session
 from raftpi.errors import UsageError
 
@@ -22,13 +23,16 @@ FINISH_RESTORE = (
     "The restore is not finished. Run the same `make boards-restore` command again. If it has "
     "already taken the keys from that backup, it continues and keeps newer writes."
 )
+UNKNOWN_KEYS = "This computer did not take the keys of the boards. Run `make boards` in a terminal."
 ONLY_REVOKED = "{}\nThen run the same command again. Only the plan above was applied."
 
 
 def report(session: Session, plan: Plan, facts: Facts, result: Result) -> bool:
     """Return whether all is done. Raises UsageError after a failure, and for a run that stops."""
     is_single = facts.command is not Command.BOARDS and not plan.is_partial
-    if is_single and result.states is not None:
+    if facts.command is Command.OTHER:
+        _after_restore_of_keys(session, facts, result.states or [])
+    elif is_single and result.states is not None:
         _after_single_playbook(session, facts, result.states, has_failed=bool(result.failure))
     if result.failure:
         raise result.failure
@@ -59,6 +63,16 @@ def _after_single_playbook(
     leaving = facts.request.leaving_host(facts.listed)
     if leaving in (one.name for one in facts.listed) and not (has_failed or facts.contradictions):
         session.left.append(f"Delete {leaving} in the inventory.")
+
+
+def _after_restore_of_keys(session: Session, facts: Facts, after: Sequence[State]) -> None:
+    """Update trusted.toml if that needs no question. An interrupted run may have left it old."""
+    place, own = facts.place, clone_cluster.directory() if after else None
+    if place.directory and not place.candidates and (not own or str(own) == place.directory):
+        next_steps.use_cluster(after)
+    elif node_keys(after):
+        session.left.append(UNKNOWN_KEYS)
+    session.left += _unfinished_restore(after)
 
 
 def _after_revocation(
@@ -107,6 +121,10 @@ def _left_after(
     ]
     if has_new_keys or (follows_lost_cluster and earlier):
         lines += rules.NEW_KEYS
-    if is_restoring([one.survey for one in after]) and of_leader(after):
-        lines.append(FINISH_RESTORE)
-    return [*lines, *session.slips, *session.doubts]
+    return [*lines, *_unfinished_restore(after), *session.slips, *session.doubts]
+
+
+def _unfinished_restore(states: Sequence[State]) -> list[str]:
+    """Without a leader, the failure of the playbook names the next step."""
+    is_left = is_unfinished([one.survey for one in states]) and of_leader(states)
+    return [FINISH_RESTORE] if is_left else []

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from installer.rules.restore import is_restoring
+from installer.rules.restore import is_installing
 
 Table = Mapping[str, Any]
 
@@ -33,7 +33,7 @@ def has_new_keys(survey: Table, node_key: str) -> bool:
     because clients still reach the others.
     """
     was_rotated = survey["node_key"] not in ("", node_key) or survey["has_old_keys"]
-    return bool(was_rotated or is_restoring([survey]))
+    return bool(was_rotated or is_installing([survey]))
 
 
 def after_site(hosts: Iterable[str], hostvars: Table) -> list[str]:

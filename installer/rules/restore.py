@@ -4,10 +4,11 @@ import hashlib
 import json
 import re
 from collections.abc import Collection, Mapping
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from installer.rules.cluster import cannot_tell_error, directories_in
+from installer.rules.cluster import cannot_tell_error, directories_in, lost_voters
 
 Table = Mapping[str, Any]
 
@@ -19,6 +20,11 @@ A restore has begun on these boards, and is not finished. Run it again:
     make boards-restore raftpi_backup_file=FILE raftpi_replace_all_keys=true
 To start an empty cluster instead, first run: make boards-uninstall raftpi_board=all
 No board was changed."""
+LOST_QUORUM = (
+    "The keys were already taken from this backup, but that cluster has no quorum without the data "
+    "of {0}. Nothing was changed. If you can, start the old SD cards. Otherwise keep them off, run "
+    "`make boards-recover raftpi_lost={0}`, and then repeat this restore"
+)
 ENDED_STOPS = (
     "WARNING: the raftpi on the first board is too old to keep what has happened since the backup. "
     "Later stops of services and jobs have ended, and a job can run once more."
@@ -30,8 +36,13 @@ def is_marked(survey: Table) -> bool:
     return MARK in survey["paths"]
 
 
-def is_restoring(surveys: Collection[Table]) -> bool:
-    """Return whether a restore has installed boards, and their services are not set up yet."""
+def is_unfinished(surveys: Collection[Table]) -> bool:
+    """Return whether a restore of any kind has begun on these boards, and has not ended."""
+    return any(map(is_marked, surveys))
+
+
+def is_installing(surveys: Collection[Table]) -> bool:
+    """Return whether an unfinished restore installs boards, with new keys and their services."""
     return any(is_marked(survey) and ONLY_KEYS not in survey["paths"] for survey in surveys)
 
 
@@ -42,7 +53,7 @@ def unfinished_lines(surveys: Collection[Table], has_leader: bool) -> list[str]:
     cluster, and later ones would wait in vain.
     """
     lacks_data = not has_leader and not all(survey["has_data"] for survey in surveys)
-    return UNFINISHED.splitlines() if lacks_data and is_restoring(surveys) else []
+    return UNFINISHED.splitlines() if lacks_data and is_unfinished(surveys) else []
 
 
 def backup_checksum(path: str) -> str:
@@ -74,17 +85,26 @@ def restored_hosts(notes: Mapping[str, str], checksum: str, hostvars: Table) -> 
     restore may have replaced it without getting as far as its note. The boards have stored the
     result of `raftpi recover --json` in _raftpi_stored_data.
     """
-    held = {
-        host: found
-        for host in notes
-        for found in directories_in(hostvars[host]["_raftpi_stored_data"])
-    }
+    held = _held(notes, hostvars)
     if not held:
         return []
     newest = max(held.values(), key=lambda one: one["last_index"])["cluster_id"]
     if newest not in noted_clusters(notes, checksum):
         return []
     return [host for host, found in held.items() if found["cluster_id"] == newest]
+
+
+def lost_quorum_error(restored: Collection[str], hosts: Collection[str], hostvars: Table) -> str:
+    """Return why the cluster on the `restored` hosts cannot elect a leader, and the way on, or "".
+
+    All `hosts` have stored the result of `raftpi recover --json` in _raftpi_stored_data.
+    """
+    if not restored:
+        return ""
+    held = _held(hosts, hostvars)
+    best = max((held[host] for host in restored), key=itemgetter("last_term", "last_index"))
+    lost, has_quorum = lost_voters(best, held.values())
+    return "" if has_quorum else LOST_QUORUM.format(",".join(lost))
 
 
 def restored_lines(made: Table) -> list[str]:
@@ -153,6 +173,12 @@ def ended_stops_lines(exported: str) -> list[str]:
             names.add(_shown(wish[1]))
     advice = "{0} was stopped. To stop it again, run now: raftpi one-board stop {0}"
     return [ENDED_STOPS, *map(advice.format, sorted(names))]
+
+
+def _held(hosts: Collection[str], hostvars: Table) -> dict[str, Table]:
+    """Return the data directory of each host that has a readable one."""
+    results = {host: hostvars[host]["_raftpi_stored_data"] for host in hosts}
+    return {host: found for host, result in results.items() for found in directories_in(result)}
 
 
 def _shown(name: str) -> str:

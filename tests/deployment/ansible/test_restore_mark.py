@@ -5,10 +5,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 
 from installer.rules import restore
 from raftpi.config.restore_mark import is_marked
-from tests.deployment.ansible.paths import ROLE, load
+from tests.deployment.ansible.paths import PLAYBOOKS, ROLE, load
 
 survey = load("files/survey.py")
 
@@ -33,7 +34,7 @@ class Card:
         """Return the facts of the script, and what the daemon and the rules make of the mark."""
         found = {"paths": survey.paths(self.root)}
         assert restore.is_marked(found) == is_marked(self.config)
-        return self.run("look"), restore.is_marked(found), restore.is_restoring([found])
+        return self.run("look"), restore.is_unfinished([found]), restore.is_installing([found])
 
 
 def test_a_restore_that_installs_boards_keeps_its_note_when_it_begins_again(tmp_path):
@@ -41,7 +42,7 @@ def test_a_restore_that_installs_boards_keeps_its_note_when_it_begins_again(tmp_
     assert card.seen() == ([], False, False)
     card.run("begin")
     assert card.seen() == (["incomplete=yes", "restoring="], True, True)
-    card.run("note", "sum 07", "True")
+    card.run("note", "sum 07")
     card.run("begin")
     assert card.seen() == (["incomplete=yes", "restoring=sum 07"], True, True)
     card.run("end")
@@ -50,7 +51,9 @@ def test_a_restore_that_installs_boards_keeps_its_note_when_it_begins_again(tmp_
 
 def test_a_restore_that_installs_nothing_needs_no_installation_to_continue(tmp_path):
     card = Card(tmp_path)
-    card.run("note", "sum 07", "False")
+    card.run("begin", "only-keys")
+    assert card.seen() == (["restoring="], True, False)
+    card.run("note", "sum 07")
     assert card.seen() == (["restoring=sum 07"], True, False)
     card.run("begin")
     assert card.seen() == (["incomplete=yes", "restoring=sum 07"], True, True)
@@ -63,6 +66,41 @@ def test_the_empty_directory_of_0_11_is_a_mark_without_a_note(tmp_path):
     assert "awaits_data=yes" in card.run("look", str(tmp_path))
     (tmp_path / "identity").touch()
     assert "awaits_data=yes" not in card.run("look", str(tmp_path))
+
+
+def test_a_note_follows_only_the_recovery_of_its_own_cluster(tmp_path):
+    card = Card(tmp_path)
+    card.run("follow", "07", "08")
+    assert card.run("look") == []
+    card.run("begin", "only-keys")
+    card.run("note", "sum 07")
+    card.run("follow", "01", "02")
+    assert card.run("look") == ["restoring=sum 07"]
+    card.run("follow", "07", "08")
+    assert card.run("look") == ["restoring=sum 08"]
+
+
+def test_the_mark_lasts_from_before_the_stop_until_after_the_last_check():
+    restoring = (ROLE / "tasks/recover/restore.yml").read_text()
+    assert restoring.index("begin only-keys") < restoring.index("state: stopped")
+    tasks = yaml.safe_load((PLAYBOOKS / "site.yml").read_text())[-1]["tasks"]
+    files = [one.get("ansible.builtin.include_role", {}).get("tasks_from") for one in tasks]
+    assert files[-2:] == ["recover/end_restore", "report/verdict"]
+
+
+@pytest.mark.parametrize(
+    ("voters", "kept", "lost"),
+    [("123", "1", "pi2,pi3"), ("12", "1", "pi2"), ("123", "13", ""), ("1", "1", "")],
+)
+def test_a_restore_whose_cluster_has_no_quorum_names_the_recovery(voters, kept, lost):
+    found = {"last_term": 1, "last_index": 9, "voter_sets": [{n: f"pi{n}" for n in voters}]}
+    held = {n: [found | {"replica_id": n}] * (n in kept) for n in "123"}
+    hostvars = {
+        n: {"_raftpi_stored_data": {"stdout": json.dumps({"directories": held[n]})}} for n in held
+    }
+    error = restore.lost_quorum_error(kept, "123", hostvars)
+    assert f"`make boards-recover raftpi_lost={lost}`" in error if lost else error == ""
+    assert restore.lost_quorum_error([], "123", hostvars) == ""
 
 
 def test_a_blank_card_is_incomplete(tmp_path):

@@ -14,7 +14,7 @@ from installer.facts import settings
 from installer.playbooks import Ansible, FullCards
 from installer.prepare import checks
 from installer.rules.record import with_only_people
-from installer.rules.restore import MARK
+from installer.rules.restore import MARK, ONLY_KEYS
 from raftpi.config.removed_file import removal_digest
 from raftpi.coordination import FEATURE_LEVEL
 from raftpi.errors import UsageError
@@ -289,6 +289,27 @@ def test_a_restore_whose_cluster_runs_is_finished_by_either_command(clone):
     clone.survey = {"paths": {MARK: {}}}
     assert (clone.make(), clone.played) == (0, ["site"]), clone.printed
     assert NEW_KEYS in clone.left
+
+
+@pytest.mark.parametrize("mark", [[], [MARK], [MARK, ONLY_KEYS]])
+def test_a_failed_restore_is_called_unfinished_while_it_has_a_mark(clone, monkeypatch, mark):
+    def fail(*_):
+        clone.survey = {"paths": {path: {} for path in mark}}
+        raise UsageError("a board cannot join")
+
+    monkeypatch.setattr(clone, "play", fail)
+    assert clone.make(RESTORE) == 1
+    assert ("The restore is not finished" in clone.left) == bool(mark)
+
+
+@pytest.mark.parametrize("clients", [[LAPTOP], [LAPTOP, GUEST]])
+def test_a_no_says_that_it_removes_nothing(new_clone, clients):
+    new_clone.clients = new_clone.trusted = [LAPTOP, GUEST]
+    assert new_clone.make() == 0
+    paths.APPLIED_SETTINGS.unlink()
+    new_clone.applied, new_clone.clients = OLD | {"raftpi_timing": "slow"}, clients
+    assert (new_clone.make(answer="n"), new_clone.played) == (1, [])
+    assert ("keep their access" in new_clone.printed) == (GUEST not in clients)
 
 
 def test_only_new_keys_ask_for_the_new_trusted_toml(clone):

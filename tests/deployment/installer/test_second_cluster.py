@@ -1,10 +1,11 @@
 """Whole runs of `make boards` in several clones, on a computer that knows a cluster already."""
 
+import json
 import re
 import shutil
 import sys
 import tomllib
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,10 +15,10 @@ import yaml
 from installer import paths, show_key
 from installer.computer import clone_cluster, credentials, known_clusters
 from installer.prepare import contact
-from raftpi.client.find_cluster import CLUSTER_VARIABLES
+from raftpi.client.find_cluster import CLUSTER_VARIABLES, cluster_label
 from raftpi.errors import UsageError
 from raftpi.transport.keys import make_key_pair
-from tests.deployment.installer.boards import three
+from tests.deployment.installer.boards import status, three
 from tests.deployment.installer.command import StandIn, make
 
 NAMES = "pi1.local pi2.local pi3.local"
@@ -30,7 +31,7 @@ class Boards(StandIn):
     def __init__(self):
         self.inventories, self.variables, self.clients, self.removed = (), {}, [], []
         self.node_key, self.is_interrupted = "", False
-        self.tokens = []
+        self.tokens, self.cluster_id = [], f"{id(self):016x}"
 
     def trusted(self):
         node = {"id": 1, "name": "pi1", "client": "tcp://pi1:7201", "status": "tcp://pi1:7301"}
@@ -54,7 +55,8 @@ class Boards(StandIn):
         if not self.node_key:
             return three(is_new=True, wanted=wanted)
         text, record = self.trusted(), RECORD | {"removed": self.removed}
-        texts = {"trusted.toml": text}
+        nodes = [one | {"cluster_id": self.cluster_id} for one in json.loads(status())["nodes"]]
+        texts = {"trusted.toml": text, "status": json.dumps({"nodes": nodes})}
         return three(trusted=tomllib.loads(text), record=record, texts=texts, wanted=wanted)
 
     def play(self, name, *_, **__):
@@ -78,7 +80,7 @@ class Computer:
     def enter(self, clone):
         playbooks = self.home / clone / "ansible"
         playbooks.mkdir(parents=True, exist_ok=True)
-        for name in ("site", "rotate-keys"):
+        for name in ("site", "rotate-keys", "restore"):
             (playbooks / f"{name}.yml").touch()
         for name, path in list(vars(paths).items()):
             if isinstance(path, Path) and path.parent == paths.PLAYBOOKS and name != "ROLE":
@@ -235,6 +237,13 @@ def test_the_list_has_only_the_silent_clusters(computer, house, school, capsys):
     ]
 
 
+def test_the_command_tells_clusters_with_the_same_names_apart(computer, school):
+    labels = [cluster_label(one) for one in known_clusters.directories()]
+    assert labels == [
+        f"the cluster with pi1 in {computer.first / one}" for one in (".", "clusters/school")
+    ]
+
+
 def test_boards_without_a_trusted_toml_are_known_by_their_own_keys(computer, house):
     computer.running.add(computer.first)
     wanted = {"clients": house.clients}
@@ -376,6 +385,30 @@ def test_a_finished_or_ordinary_run_expects_no_new_keys(computer, house, words):
         computer.make("house", house, words)
     house.node_key = make_key_pair().public
     assert computer.make("house", house) == 1
+
+
+@pytest.mark.parametrize("words", ["", "PLAYBOOK=restore"])
+def test_an_interrupted_rotation_gives_the_place_to_no_other_cluster(computer, house, words):
+    before, other = computer.first_files(), Boards()
+    other.node_key, other.clients = make_key_pair().public, house.clients
+    house.is_interrupted = True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make("house", house, "PLAYBOOK=rotate-keys")
+    with nullcontext() if words else pytest.raises(UsageError, match="terminal, without YES=1"):
+        computer.make("house", other, words, has_terminal=False)
+    assert computer.first_files() == before
+    computer.make("house", house, words, has_terminal=False)
+    assert computer.known() == [house.node_key]
+
+
+def test_a_repeated_restore_stores_the_keys_of_the_interrupted_one(computer, house, capsys):
+    house.node_key, house.is_interrupted = "", True
+    with pytest.raises(KeyboardInterrupt):
+        computer.make("house", house, "PLAYBOOK=restore")
+    assert "do not repeat it" in capsys.readouterr().out
+    assert computer.make("house", house, "PLAYBOOK=restore") == 0
+    assert computer.known() == [house.node_key]
+    assert "Left to do" not in capsys.readouterr().out
 
 
 def test_a_clone_follows_a_copied_trusted_file(computer, house, school):

@@ -1,8 +1,9 @@
 # Reads and writes the mark of an unfinished restore (docs/FORMAT.md). The first argument is:
 #
 #   look [DATA]          print facts as lines NAME=VALUE. DATA is the data directory
-#   begin                mark a board before a restore installs it
-#   note LINE INSTALLS   record the backup and the cluster that has its keys. INSTALLS is True or False
+#   begin [only-keys]    mark a board before a restore installs it, or only stops it
+#   note LINE            record the backup and the cluster that has its keys
+#   follow OLD NEW       if the note names the cluster OLD, let it name NEW, which was recovered from it
 #   end                  delete the mark, and the copy of the backup
 set -e
 umask 022
@@ -11,6 +12,13 @@ mark=/opt/raftpi/restoring
 is_installed() {
     [ -e /etc/raftpi/raftpi.toml ] && [ -e /etc/systemd/system/raftpi.service ] &&
         { [ ! -e $mark ] || [ -e $mark/only-keys ]; }
+}
+
+write_note() {
+    echo "$1" >$mark/keys-taken.new
+    sync
+    mv $mark/keys-taken.new $mark/keys-taken
+    sync
 }
 
 case $1 in
@@ -22,20 +30,21 @@ look)
     ;;
 begin)
     mkdir -p $mark
-    rm -f $mark/only-keys
+    if [ "$2" = only-keys ]; then : >$mark/only-keys; else rm -f $mark/only-keys; fi
     sync
     ;;
 note)
-    mkdir -p $mark
-    [ "$3" = True ] || : >$mark/only-keys
-    echo "$2" >$mark/keys-taken.new
-    sync
-    mv $mark/keys-taken.new $mark/keys-taken
-    sync
+    write_note "$2"
+    ;;
+follow)
+    [ -e $mark/keys-taken ] || exit 0
+    read -r checksum cluster <$mark/keys-taken
+    [ "$cluster" != "$2" ] || write_note "$checksum $3"
     ;;
 end)
     rm -rf /opt/raftpi/restore $mark
     # Otherwise the daemon would report the mark for some more seconds.
     systemctl try-reload-or-restart --no-block raftpi
+    sync
     ;;
 esac

@@ -6,6 +6,8 @@
     raftpi_backup_checksum: "{{ raftpi_backup_file | raftpi_backup_checksum }}"
     raftpi_marks: "{{ ansible_play_hosts | raftpi_marks(hostvars) }}"
     raftpi_restored_hosts: []
+    # Here raftpi_board names the board that begins, and all others must get their vote.
+    raftpi_only_board: ""
   run_once: true
 
 - name: Find the cluster that has the keys of this backup
@@ -31,6 +33,15 @@
     - name: Determine which boards have the keys of this backup
       ansible.builtin.set_fact:
         raftpi_restored_hosts: "{{ raftpi_marks | raftpi_restored_hosts(raftpi_backup_checksum, hostvars) }}"
+
+    - name: Check that these boards are a quorum
+      ansible.builtin.assert:
+        that: raftpi_lost_quorum_error == ""
+        fail_msg: "{{ raftpi_lost_quorum_error }}"
+        quiet: true
+      vars:
+        raftpi_lost_quorum_error: "{{ raftpi_restored_hosts | raftpi_lost_quorum_error(ansible_play_hosts, hostvars) }}"
+      run_once: true
 
     - name: Print that the restore continues
       ansible.builtin.debug:

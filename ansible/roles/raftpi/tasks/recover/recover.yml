@@ -119,13 +119,22 @@
     - name: Make a new cluster from the best data
       ansible.builtin.command:
         argv: >-
-          {{ ['/usr/local/bin/raftpi', 'recover', '--config=/etc/raftpi/raftpi.toml', '--new-cluster'] + raftpi_new_cluster_options
+          {{ ['/usr/local/bin/raftpi', 'recover', '--config=/etc/raftpi/raftpi.toml', '--new-cluster', '--json'] + raftpi_new_cluster_options
           + ansible_play_hosts | raftpi_old_cluster_options(hostvars, '_raftpi_probe')
           + (['--before-failed-entry'] if raftpi_before_failed_entry | bool else [])
           + ((['--lost'] + raftpi_recovery_state.others if raftpi_recovery_state.others else []) + raftpi_lost_options)
           | reject('equalto', raftpi_recovery_state.best.name) | unique | list }}
+      register: _raftpi_recovered
       changed_when: true
       when: inventory_hostname == raftpi_recovery_state.best.host
+
+    # Otherwise the repeated restore would replace the recovered keys.
+    - name: Let an unfinished restore continue with the new cluster
+      raftpi_shell:
+        cmd: "{{ raftpi_mark_command }} follow {{ raftpi_old_cluster_id | quote }} {{ raftpi_new_cluster_id | quote }}"
+      vars:
+        raftpi_old_cluster_id: "{{ (hostvars[raftpi_recovery_state.best.host]._raftpi_probe.stdout | from_json).directories[0].cluster_id }}"
+        raftpi_new_cluster_id: "{{ (hostvars[raftpi_recovery_state.best.host]._raftpi_recovered.stdout | from_json).cluster_id }}"
 
 - name: Start the best board
   ansible.builtin.systemd_service:

@@ -63,6 +63,11 @@
       ansible.builtin.import_tasks: recover/find_lost_options.yml
       when: inventory_hostname == raftpi_restore_host
 
+    # Boards that the restore installs have their mark already.
+    - name: Note that a restore has begun
+      raftpi_shell: { cmd: "{{ raftpi_mark_command }} begin only-keys" }
+      when: not raftpi_installs_boards
+
     # After a power cut, the others would be a majority of the old cluster, beside the new one.
     - name: Stop all boards, and let only the first one start at a boot
       ansible.builtin.systemd_service:
@@ -129,6 +134,11 @@
         - name: Write all changes to the SD card
           ansible.builtin.import_tasks: install/sync.yml
 
+        # The mark of an earlier run stays, because that run may have made a cluster.
+        - name: Delete the mark of this restore
+          ansible.builtin.import_tasks: recover/end_restore.yml
+          when: not raftpi_installs_boards and raftpi_marks == {}
+
     - name: Check that the new cluster exists
       ansible.builtin.assert:
         that: raftpi_is_restored
@@ -141,7 +151,7 @@
     # Before the start, so that a repeated run replaces no write of the new cluster.
     - name: Note which backup the keys are from
       raftpi_shell:
-        cmd: "{{ raftpi_mark_command }} note {{ (raftpi_backup_checksum ~ ' ' ~ raftpi_made.cluster_id) | quote }} {{ raftpi_installs_boards | bool }}"
+        cmd: "{{ raftpi_mark_command }} note {{ (raftpi_backup_checksum ~ ' ' ~ raftpi_made.cluster_id) | quote }}"
       vars:
         raftpi_made: "{{ hostvars[raftpi_restore_host].raftpi_restore_result.stdout | from_json }}"
 
