@@ -109,8 +109,8 @@ raftpi`, on every board |
 | this board's own addresses, or any other section | `sudo systemctl restart raftpi`, on one \
 board at a time |
 
-A reload interrupts nothing. The journal says if a change still needs a restart. If the file contains \
-a mistake, the journal names it, and the node keeps its old settings.
+A reload interrupts nothing. The journal says if a change still needs a restart. If the file \
+contains a mistake, the journal names it, and the node keeps its old settings.
 
 Deleting a `[[member]]` table does not take away that board's vote. The board stays connected \
 until you [remove it from the cluster](MEMBERS.md#remove-a-board).
