@@ -90,6 +90,8 @@ class Devices:
             reason = f"this client key may not read {shown(DEVICES_PREFIX)}" if is_denied else error
             print_note(f"{reason}, {_UNKNOWN}")
             return [outcome for outcome in self._found if outcome.state is State.FAILED]
+        if self._revision and self._due_revisions and not self._found:
+            print_note("none of the devices that report follows these keys")
         if replaced:
             print_note(f"somebody has changed {named_keys(replaced)} again, {_UNKNOWN}")
         for outcome in self._found:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from raftpi.cli.key_import.comparison import existing_keys
-from raftpi.cli.key_import.push.git_ignore import ignored_names
+from raftpi.cli.key_import.push.checkout import ignored_names, in_missing_submodules
 from raftpi.cli.key_import.push.transaction import MAX_KEY_COUNT, too_many_keys
 from raftpi.cli.key_import.target import TargetCluster
 from raftpi.cli.output import print_note, shown
@@ -61,11 +61,20 @@ class DirectoryFiles:
             yield Item(key=self._prefix + name, value=value, revision=0)
 
     def deletable(self, keys: Iterable[bytes]) -> list[bytes]:
-        """Return the keys without those whose files would be left out. See `ignored_names`."""
+        """Return the keys, except those whose files are left out or were not checked out.
+
+        Raises Refused if git cannot answer.
+        """
         names = [key.removeprefix(self._prefix) for key in keys]
         names = [name for name in names if not name.startswith(b".") and b"/." not in name]
-        ignored = ignored_names(self._directory, filter(_is_path, names))
-        return [self._prefix + name for name in names if name not in ignored]
+        paths = [*filter(_is_path, names)]
+        if missing := in_missing_submodules(self._directory, paths):
+            print_note(
+                "does not delete the keys of a submodule that is not checked out: "
+                f"{named_keys(sorted(missing), NAMED_COUNT)}. Run `git submodule update --init`"
+            )
+        spared = missing | ignored_names(self._directory, paths)
+        return [self._prefix + name for name in names if name not in spared]
 
     def _list(self) -> None:
         umask = os.umask(0o077)

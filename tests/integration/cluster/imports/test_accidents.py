@@ -157,6 +157,19 @@ def test_a_clone_without_an_ignored_file_keeps_its_checksum(run, client):
     assert (run(PUSH)[0], client.get("site/secret").text) == (0, "2")
 
 
+def test_a_clone_without_its_submodule_deletes_none_of_its_keys(run, client):
+    write({"a": b"1", "gone": b"1", "sub/b": b"1", "sub/gone": b"1"})
+    commit = "git init -q; git add .; git -c user.name=a -c user.email=a@example.org commit -m a"
+    shell(f"cd site/sub; {commit}; cd ..; {commit}")
+    run(PUSH)
+    Path("site/sub/gone").unlink()
+    run(PUSH)
+    shell("git clone site clone; rm clone/gone")
+    code, _, err = run("import clone --prefix site/ --delete")
+    assert (code, values(client, b"site/").keys()) == (0, {b"a", b"sub/b"})
+    assert "submodule that is not checked out: 'sub/b'." in err
+
+
 def test_a_checkout_needs_an_answer_from_git(run, client, monkeypatch):
     write({"a": b"1", ".git": b"gitdir: /nowhere"})
     assert "so nothing was changed. git says: fatal: not a git repository" in run(PUSH)[2]

@@ -93,6 +93,13 @@ def test_a_report_on_a_later_value_confirms_nothing(run, client, monkeypatch):
     assert (out.splitlines()[-1], "has changed 'site/a' again" in err) == ("applied on pi2", True)
 
 
+def test_a_mistyped_prefix_is_followed_by_nobody(run, client):
+    write({"a": b"1"})
+    assert "follows" not in run(PUSH)[2]
+    report(client, "pi1", "/etc/x", "site/", 1)
+    assert "none of the devices that report follows" in run("import site --prefix stie/")[2]
+
+
 def test_a_silent_device_is_named_and_awaited_once(run, client, answers, monkeypatch):
     report(client, "attic", "/etc/my site", "site/", 1)
     write({"a": b"1"})

@@ -1,4 +1,4 @@
-"""Asks git which names in a directory it ignores."""
+"""Asks git which names in a directory it ignores, and which it has not checked out."""
 
 import os
 import subprocess
@@ -12,6 +12,8 @@ from raftpi.errors import Refused
 
 # A hook of git gets these, and they would name its repository instead of the directory's.
 _REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE")
+# The mode of a submodule in the index.
+_SUBMODULE = b"160000 "
 
 
 def ignored_names(directory: Path, names: Iterable[bytes]) -> set[bytes]:
@@ -21,14 +23,7 @@ def ignored_names(directory: Path, names: Iterable[bytes]) -> set[bytes]:
     whole. The rules of a checkout that ignores `directory` itself do not count, because that is a
     directory of generated files. Raises Refused if git cannot answer.
     """
-
-    @cache
-    def checkout_of(path: bytes) -> bytes | None:
-        if os.path.lexists(path + b"/.git"):
-            return path
-        return checkout_of(_parent(path)) if path else None
-
-    top = os.fsencode(directory.resolve()).rstrip(b"/")
+    top, checkout_of = _absolute(directory), cache(_checkout_of)
     # For each checkout, the paths to ask about, and the names that each answer decides.
     questions: dict[bytes, dict[bytes, list[bytes]]] = defaultdict(lambda: defaultdict(list))
     for name in names:
@@ -43,6 +38,37 @@ def ignored_names(directory: Path, names: Iterable[bytes]) -> set[bytes]:
         if own_path not in found:
             ignored |= {name for path in found for name in paths[path]}
     return ignored
+
+
+def in_missing_submodules(directory: Path, names: Iterable[bytes]) -> set[bytes]:
+    """Return those relative paths whose submodule is not checked out. See `ignored_names`."""
+
+    @cache
+    def submodules(checkout: bytes | None) -> tuple[bytes, ...]:
+        entries = () if checkout is None else _git(checkout, ["ls-files", "--stage", "-z"])
+        paths = [entry.partition(b"\t")[2] for entry in entries if entry.startswith(_SUBMODULE)]
+        return tuple(b"%b/%b/" % (checkout, path) for path in paths)
+
+    top, checkout_of = _absolute(directory), cache(_checkout_of)
+    paths = {b"%b/%b" % (top, name): name for name in names}
+    # A submodule that is checked out is the nearest checkout of its own files.
+    return {
+        name
+        for path, name in paths.items()
+        if path.startswith(submodules(checkout_of(_parent(path))))
+    }
+
+
+def _absolute(directory: Path) -> bytes:
+    return os.fsencode(directory.resolve()).rstrip(b"/")
+
+
+def _checkout_of(directory: bytes) -> bytes | None:
+    while not os.path.lexists(directory + b"/.git"):
+        if not directory:
+            return None
+        directory = _parent(directory)
+    return directory
 
 
 def _parent(path: bytes) -> bytes:
