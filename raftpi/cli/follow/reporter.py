@@ -123,7 +123,8 @@ class ReportWriter:
         def put(caller: Caller) -> Steps[None]:
             # This read finds out whether the cluster was replaced. Revisions may repeat there.
             yield from current_revision(caller, self._timeout_us)
-            if not epoch.is_over:
+            # After `close`, the write could follow the deletion.
+            if not epoch.is_over and not self._closing.is_set():
                 self._may_exist = True
                 value = report.packed()
                 yield from key_value_calls.put(caller, self._key, value, None, self._timeout_us)

@@ -79,6 +79,24 @@ def test_a_report_does_not_go_to_the_cluster_that_has_replaced_its_own(site, wri
     assert reported(site) == []
 
 
+def test_a_report_that_waits_for_a_leader_does_not_follow_its_deletion(site, monkeypatch):
+    writer, read = ReportWriter(site.client, site.path, 60_000_000), reporter.current_revision
+
+    def read_and_be_ended(*arguments):
+        revision = yield from read(*arguments)
+        closing = threading.Thread(target=writer.close, kwargs={"deletes": True})
+        closing.start()
+        closing.join()
+        return revision
+
+    monkeypatch.setattr(reporter, "ENDING_S", 0)
+    monkeypatch.setattr(reporter, "current_revision", read_and_be_ended)
+    write(writer, 1)
+    wait_until(writer._closing.is_set, "the end of the command")
+    writer._thread.join()
+    assert reported(site) == []
+
+
 @pytest.mark.parametrize(("error", "note_count"), [(Timeout("late"), 0), (Refused("full"), 1)])
 def test_a_report_that_fails_is_repeated(site, writer, monkeypatch, capsys, error, note_count):
     with monkeypatch.context() as patch:
