@@ -19,7 +19,6 @@ from raftpi.cli.listed_keys import KeysInMemoryOrFile
 from raftpi.cli.output import print_line, print_note, shown
 from raftpi.client.core.list_calls import list_into
 from raftpi.client.core.routing.caller import Caller, Steps
-from raftpi.client.core.routing.own_cluster import step_of
 from raftpi.client.core.watching.watch_calls import current_revision
 from raftpi.client.tools.own_calls import make_call
 from raftpi.errors import PermissionDenied, RaftpiError, Refused, Unavailable, UsageError
@@ -136,8 +135,7 @@ class FollowedDirectory(Follower):
         if epoch.is_over:
             raise Unavailable("the cluster was replaced while its keys were read")
         self._reading = Reading(epoch, revision)
-        source = Source(epoch.cluster_id, self._prefix, step_of(revision))
-        return Keys(source, revision, listed.entries)
+        return Keys(Source(epoch.cluster_id, self._prefix), revision, listed.entries)
 
     def _write(self, keys: Keys | None) -> str:
         """Finish an interrupted revision, and install these keys. Return the failure, or ""."""

@@ -21,6 +21,7 @@ from raftpi.cli.follow.tree import (
     pieces_of,
 )
 from raftpi.cli.output import shown
+from raftpi.client.core.routing.own_cluster import step_of
 from raftpi.system.permissions import read_permissions
 
 if TYPE_CHECKING:
@@ -59,6 +60,15 @@ class Keys(NamedTuple):
         """Return each entry with the name of its file."""
         return ((entry.key.removeprefix(self.source.prefix), entry) for entry in self.entries())
 
+    def continue_from(self, earlier: Source | None) -> bool:
+        """Return whether these keys are those of an earlier source, or were restored.
+
+        Only a cluster that began empty is in step 0. Two restores of one backup share their step.
+        """
+        if earlier is None or earlier.prefix != self.source.prefix:
+            return False
+        return earlier == self.source or step_of(self.revision) > 0
+
 
 def shown_path(directory: Path, name: bytes) -> str:
     """Return the path of a file as one line of text."""
@@ -96,7 +106,7 @@ class Plan:
             if name not in names:
                 with unless_blocked(name, self.blocked):
                     self._plan_without_key(name, known)
-        if not names and before.files and not self._keys.source.continues(before.source):
+        if not names and before.files and not self._keys.continue_from(before.source):
             # The empty cluster between a wipe and a restore must not break their connection.
             self.record = replace(before, writes=[], removals={}, prunes=[])
             return
@@ -139,7 +149,7 @@ class Plan:
             self.lack = self.lack or self.notes[-1]
 
     def _is_left_over(self, known: KnownFile) -> bool:
-        return known.is_left_over or not self._keys.source.continues(self._before.source)
+        return known.is_left_over or not self._keys.continue_from(self._before.source)
 
     def _plan_without_key(self, name: bytes, known: KnownFile) -> None:
         with self._files.reading(name) as file:
@@ -188,7 +198,7 @@ class Plan:
     def _obstacle(self, name: bytes) -> str | None:
         obstacle = self._files.obstacle(name, self.record.removals)
         if not obstacle and self._files.is_directory(name) and name not in self.record.prunes:
-            return f"{shown(name)} is or contains a directory that this command has not made"
+            return f"this command may not remove the directory {shown(name)}, so remove it by hand"
         return obstacle
 
     def _plan_with_key(self, name: bytes, value: bytes, write: Write, *, is_editable: bool) -> None:

@@ -47,7 +47,7 @@ class Site:
         self.cluster.close()
 
     def replace_cluster(self, step=0):
-        """A step above the last one is that of a restore."""
+        """A step above 0 is that of a restore."""
         cluster_id = self.cluster.cluster_id
         self.client.close()
         self.cluster.close()

@@ -142,8 +142,12 @@ def test_a_restored_cluster_is_the_same_source(site, is_wiped_first):
     site.replace_cluster(step=1)
     site.follow({"backed-up": b"1"})
     assert site.files() == {"backed-up": b"1"}
-    site.replace_cluster(step=1)
-    site.follow({"of-another-cluster": b"1"})
+    site.follow({"later": b"2"})
+    site.replace_cluster(step=1)  # the same backup again
+    site.follow({"backed-up": b"1"})
+    assert site.files() == {"backed-up": b"1"}
+    site.replace_cluster()
+    site.follow({"after-a-wipe": b"1"})
     assert len(site.files()) == 2
 
 
@@ -319,7 +323,7 @@ def test_a_file_becomes_a_directory_and_back(site):
     assert site.files() == {"a/b/c": b"below"}
     (site.path / "a/empty").mkdir()
     site.follow({"a": b"file", "a/b/c": None})
-    assert site.follower._lack.endswith("a directory that this command has not made")
+    assert site.follower._lack.endswith("the directory a, so remove it by hand")
     (site.path / "a/empty").rmdir()
     assert (site.turn(), site.follower._lack) == ("", "")
     assert site.files() == {"a": b"file"}
