@@ -1,23 +1,27 @@
 """`raftpi watch PREFIX/ --file DIR/`: keep a directory equal to the keys with a prefix.
 
-`plan.py` decides what changes, and `store.py` installs it.
+`plan.py` decides what changes, and `store.py` installs it. An update reads and plans only the keys
+that have changed, unless the last update has failed or somebody has changed a file since then.
 """
 
 import os
+from collections.abc import Callable, Collection, Hashable, Iterable
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from raftpi.cli.follow.directory_record import UNKNOWN_FILE, DirectoryRecord, Source
 from raftpi.cli.follow.file import copy_note
 from raftpi.cli.follow.loop import COMMAND_LIMIT_S, CheckFailed, Follower, Options, cause_of
-from raftpi.cli.follow.plan import Applied, Keys, Plan, shown_path
+from raftpi.cli.follow.plan import Applied, Keys, Plan, Settled, shown_path
 from raftpi.cli.follow.reporter import Reading
 from raftpi.cli.follow.store import Blocked, DirectoryStore, about, unless_blocked
 from raftpi.cli.follow.tree import DIRECTORY_FLAGS, NAME_ERRORS, Tree, Version
 from raftpi.cli.listed_keys import KeysInMemoryOrFile
 from raftpi.cli.output import print_line, print_note, shown
-from raftpi.client.core.list_calls import list_into
+from raftpi.client.core.history.buffered_changes import read_changes
+from raftpi.client.core.list_calls import KeysInMemory, list_into
 from raftpi.client.core.routing.caller import Caller, Steps
 from raftpi.client.core.watching.watch_calls import current_revision
 from raftpi.client.tools.own_calls import make_call
@@ -27,11 +31,16 @@ from raftpi.system.permissions import Permissions, read_permissions, set_permiss
 from raftpi.system.shell_command import failure_of
 
 if TYPE_CHECKING:
-    from raftpi.client import Client
+    from raftpi.client import Client, WatchEvent
+    from raftpi.coordination import KeyChange
 
 # This shell has the reload's lock as its standard input. It ends with the reload, also if we are
 # killed before, and a daemon that the reload starts does not inherit the lock.
 RELOAD_WITH_LOCK = '/bin/sh -c "$1" sh "$2" </dev/null; exit $?'
+
+
+class _NeedsAllKeys(Exception):
+    """The changed keys are not enough for this update. No file was changed."""
 
 
 def _give_permissions(path: Path, permissions: Permissions) -> None:
@@ -61,6 +70,11 @@ def _open_store(path: Path, permissions: Permissions | None = None) -> Directory
     return DirectoryStore(path)
 
 
+def _hash_of(items: Iterable[Hashable]) -> int:
+    """Return a hash that ignores the order, which differs in a plan for only the changed keys."""
+    return hash(frozenset(items))
+
+
 class FollowedDirectory(Follower):
     """A directory that follows a prefix. It is locked until `close`."""
 
@@ -72,6 +86,9 @@ class FollowedDirectory(Follower):
         path = Path(os.path.realpath(name))
         self._prefix = prefix
         self._applied = Applied({}, {})
+        # The results of the last update, and a revision up to which its keys have not changed.
+        self._settled: Settled | None = None
+        self._settled_revision = 0
         # The last change that the check has accepted, and the one whose copies it has refused.
         self._accepted: int | None = None
         self._refused: tuple[int, Version] | None = None
@@ -103,30 +120,47 @@ class FollowedDirectory(Follower):
         return self._store.has_revision()
 
     def _examine(self) -> bool:
-        return not self._is_as_known()
+        return not self._store.is_in_place() or self._present_versions() != self._versions
 
-    def _is_as_known(self) -> bool:
-        return self._store.is_in_place() and self._present_versions() == self._versions
+    def _accepts_reload_changes(self) -> bool:
+        # Without that option, the next update only notes the changes.
+        return self._options.undoes_edits and not self._examine()
 
     def _accept_changes(self) -> None:
-        if self._options.undoes_edits:  # otherwise, the next update only notes them
-            self._versions = self._present_versions()
+        self._versions = self._present_versions()
 
     def _present_versions(self) -> dict[bytes, Version | None]:
         return {name: self._store.files.version(name) for name in self._versions}
 
+    def _note_unread(self, event: "WatchEvent") -> None:
+        if event.is_reset:
+            self._settled = None
+        elif event.changes:  # the watch buffer need not reach back to the last update
+            self._settled_revision = event.revision - 1
+
     def _update(self, client: "Client") -> str:
         self._versions = self._present_versions()
+        since, self._settled = self._settled, None
+        if since is not None and since.versions == self._versions and self._store.is_in_place():
+            earlier = self._reading
+            with suppress(_NeedsAllKeys):
+                return self._read_and_write(client, partial(self._read_changes, since=since))
+            self._reading = earlier  # or it would count as applied if the next read fails
+        return self._read_and_write(client, self._read_all)
+
+    def _read_and_write(
+        self, client: "Client", read: Callable[[Caller, ExitStack], Steps[Keys]]
+    ) -> str:
         with ExitStack() as spools:
             try:
-                keys = make_call(client, lambda caller: self._read(caller, spools))
+                keys = make_call(client, lambda caller: read(caller, spools))
             except PermissionDenied:
                 raise
             except (OSError, RaftpiError) as error:
                 return self._write(None) or f"{self._path} stays as it is: {error}"
             return self._write(keys)
 
-    def _read(self, caller: Caller, spools: ExitStack) -> Steps[Keys]:
+    def _read_all(self, caller: Caller, spools: ExitStack) -> Steps[Keys]:
         """Read the present keys. An event may come from a board that lags."""
         timeout_us = self._options.timeout_us
         revision = yield from current_revision(caller, timeout_us)
@@ -136,6 +170,28 @@ class FollowedDirectory(Follower):
             raise Unavailable("the cluster was replaced while its keys were read")
         self._reading = Reading(epoch, revision)
         return Keys(Source(epoch.cluster_id, self._prefix), revision, listed.entries)
+
+    def _read_changes(self, caller: Caller, _spools: ExitStack, since: Settled) -> Steps[Keys]:
+        """Read the keys that have changed. Raises _NeedsAllKeys."""
+        assert self._reading is not None
+        epoch, after = self._reading.epoch, self._settled_revision
+        timeout_us = self._options.timeout_us
+        revision = yield from current_revision(caller, timeout_us)
+        listed, names = KeysInMemory(), set[bytes]()
+
+        def take(change: "KeyChange") -> None:
+            listed.take(change)
+            names.add(change.key.removeprefix(self._prefix))
+
+        until_us = caller.deadline_us(timeout_us)
+        is_read = after <= revision and (  # an event may have come from a cluster that was wiped
+            yield from read_changes(caller, self._prefix, after, take, until_us, is_prefix=True)
+        )
+        if not is_read or caller.epoch is not epoch or epoch.is_over:
+            raise _NeedsAllKeys
+        self._reading = Reading(epoch, revision)
+        source = Source(epoch.cluster_id, self._prefix)
+        return Keys(source, revision, listed.entries, since, sorted(names))
 
     def _write(self, keys: Keys | None) -> str:
         """Finish an interrupted revision, and install these keys. Return the failure, or ""."""
@@ -162,15 +218,18 @@ class FollowedDirectory(Follower):
         return self._lack
 
     def _apply(self, keys: Keys) -> Blocked:
-        before = self._store.record()
+        before = self._store.record() if keys.since is None else keys.since.record
         plan = Plan(self._path, self._store.files, before, keys)
         plan.make(self._applied, self._refused_names, undoes_edits=self._options.undoes_edits)
+        if keys.since is not None and not plan.is_settled:
+            raise _NeedsAllKeys
         self._versions, self._lack, record = plan.versions, plan.lack, plan.record
-        state = hash((keys.source, *plan.present.items()))
+        state = hash((keys.source, _hash_of(plan.present.items())))
         if record.changed_names and not self._may_try(state):
-            self._tell([*plan.notes, f"{self._path} stays as it is until a key is written again"])
+            note = f"{self._path} stays as it is until a key is written again"
+            self._tell([*plan.notes.values(), note])
             return {}
-        self._tell(plan.notes)
+        self._tell(plan.notes.values())
         if record.changed_names and self._options.check:
             self._check(self._options.check, plan, keys, state)
         self._remove_copies()
@@ -179,11 +238,13 @@ class FollowedDirectory(Follower):
         if record.changed_names:
             self._tries.append(state)
             self._accepted = None
-        writes = {name: one for name, one in plan.present.items() if name not in plan.blocked}
-        self._applied = Applied(writes, plan.equal)
+        for name in plan.blocked:
+            plan.present.pop(name, None)
+        self._applied = Applied(plan.present, plan.equal)
+        self._settled, self._settled_revision = plan.settled(), keys.revision
         return plan.blocked
 
-    def _tell(self, notes: list[str]) -> None:
+    def _tell(self, notes: Collection[str]) -> None:
         """Print the notes that the last update did not have."""
         for note in notes:
             if note not in self._told_notes:
@@ -193,7 +254,7 @@ class FollowedDirectory(Follower):
     def _check(self, check: str, plan: Plan, keys: Keys, state: int) -> None:
         """Raise CheckFailed unless the check accepts copies of the files. It may change them."""
         record, store = plan.record, self._store
-        change = hash((state, *plan.versions.items(), *record.changed_names))
+        change = hash((state, _hash_of(plan.versions.items()), _hash_of(record.changed_names)))
         if change == self._accepted:  # as when a blocked file is tried again
             return
         if self._refused != (change, store.new_versions(plan.present)):

@@ -75,7 +75,7 @@ class FollowedFile(Follower):
             self._tell_edit()
         return False
 
-    def _is_as_known(self) -> bool:
+    def _accepts_reload_changes(self) -> bool:
         return content_version(self._path) == self._known_version
 
     def _accept_changes(self) -> None:

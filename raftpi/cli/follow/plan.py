@@ -1,11 +1,11 @@
 """Decides which files of a followed directory are written and removed. It changes nothing."""
 
 import os
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from dataclasses import replace
 from itertools import filterfalse, islice
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from raftpi.cli.follow.directory_record import UNKNOWN_FILE, DirectoryRecord, KnownFile, Source
 from raftpi.cli.follow.file import edit_note
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 # So many files that are gone keep their permissions, for the time when their keys come back.
 GONE_COUNT = 1000
 
+T = TypeVar("T")
+
 
 class Write(NamedTuple):
     """One write of a key. Another cluster may use the same revision for another value."""
@@ -49,12 +51,30 @@ class Applied(NamedTuple):
     versions: Mapping[bytes, Version | None]
 
 
+class Settled(NamedTuple):
+    """The results of a `Plan` that was carried out, and has left no key without its file.
+
+    While the files have these `versions`, the next plan needs only the keys that have changed.
+    """
+
+    record: DirectoryRecord
+    present: Mapping[bytes, Write]
+    versions: Mapping[bytes, Version | None]
+    equal: Mapping[bytes, Version | None]
+    notes: Mapping[bytes, str]
+
+
 class Keys(NamedTuple):
-    """The keys of one moment. It has all changes up to `revision`."""
+    """The keys of one moment. It has all changes up to `revision`.
+
+    With `since`, `entries` has only those of the `changed_names` whose keys exist.
+    """
 
     source: Source
     revision: int
     entries: Callable[[], Iterable["Entry | Item"]]
+    since: Settled | None = None
+    changed_names: Collection[bytes] = ()
 
     def named(self) -> Iterable[tuple[bytes, "Entry | Item"]]:
         """Return each entry with the name of its file."""
@@ -79,10 +99,13 @@ class Plan:
     """What makes the files equal to the keys.
 
     `record` has the steps. `present` has the write for each file that has a key after them.
-    `versions` has what was found at the name of each key, and in its way. `notes` are for the user.
-    `lack` is the first note on a key that lacks its file, although its name is that of a file.
-    `blocked` are the files that may not be read. `equal` has the versions of the files that
+    `versions` has what was found at the name of each key, and in its way. `notes` are for the user,
+    by name. `lack` is the first note on a key that lacks its file, although its name is that of a
+    file. `blocked` are the files that may not be read. `equal` has the versions of the files that
     have the value of their key.
+
+    All of them cover the whole directory. But a plan for only the changed keys sees the other keys
+    just by their files, so it is right only if it `is_settled`.
     """
 
     def __init__(self, path: Path, files: Tree, before: DirectoryRecord, keys: Keys) -> None:
@@ -90,7 +113,7 @@ class Plan:
         self.record = DirectoryRecord(keys.source)
         self.present: dict[bytes, Write] = {}
         self.versions: dict[bytes, Version | None] = {}
-        self.notes: list[str] = []
+        self.notes: dict[bytes, str] = {}
         self.lack = ""
         self.blocked: Blocked = {}
         self.equal: dict[bytes, Version | None] = {}
@@ -101,11 +124,14 @@ class Plan:
 
         `refused`: names that the file system has not accepted.
         """
-        before, names = self._before, self._usable_names(refused)
-        for name, known in before.files.items():
-            if name not in names:
+        before, since = self._before, self._keys.since
+        if since is not None:
+            self._keep_unchanged(since)
+        names = self._usable_names(refused)
+        for name in before.files if since is None else self._keys.changed_names:
+            if name in before.files and name not in names:
                 with unless_blocked(name, self.blocked):
-                    self._plan_without_key(name, known)
+                    self._plan_without_key(name, before.files[name])
         if not names and before.files and not self._keys.continue_from(before.source):
             # The empty cluster between a wipe and a restore must not break their connection.
             self.record = replace(before, writes=[], removals={}, prunes=[])
@@ -120,33 +146,53 @@ class Plan:
                     with unless_blocked(name, self.blocked):
                         self._plan_with_key(name, entry.value, write, is_editable=is_editable)
         self.record.leave_out(self.blocked, before)
-        above = {path for name in self.record.writes for path in parents(name)}
+        above = _directories_above(self.record.writes)
         self.record.directories.update(filterfalse(self._files.is_directory, above))
         permissions = self.record.permissions
         gone = (one for one in before.permissions.items() if one[0] not in permissions)
         permissions.update(list(islice(gone, GONE_COUNT)))
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether there are keys, and each gets its file."""
+        return bool(self.present) and not self.lack and not self.blocked
+
+    def settled(self) -> Settled | None:
+        """Return the results after the plan was carried out, if it `is_settled`."""
+        results = Settled(self.record, self.present, self.versions, self.equal, self.notes)
+        return results if self.is_settled else None
+
+    def _keep_unchanged(self, since: Settled) -> None:
+        """Take over the results for the names that no changed key concerns."""
+        before, record, changed = self._before, self.record, self._keys.changed_names
+        self.present = _without(since.present, changed)
+        self.versions = _without(since.versions, changed)
+        self.equal = _without(since.equal, changed)
+        self.notes = _without(since.notes, changed)
+        record.files.update(_without(before.files, changed))
+        gone = before.permissions.keys() - record.files.keys()
+        record.permissions.update(_without(before.permissions, gone))
+        record.directories.update(before.directories & _directories_above(self.present))
 
     def _usable_names(self, refused: Container[bytes]) -> set[bytes]:
         faults = {
             name: REFUSED_NAME if name in refused else name_fault(name)
             for name, _ in self._keys.named()
         }
-        # Many files share one directory.
-        inner = {name[: name.rfind(b"/") + 1] for name, fault in faults.items() if fault is None}
-        self._needed_directories = {path for one in inner for path in parents(one)}
+        self._needed_directories = _directories_above(one for one in faults if faults[one] is None)
         for name in self._needed_directories & faults.keys():
             faults[name] = "other keys need it as a directory"
         for name, fault in faults.items():
             if fault is not None:
                 self._tell_fault(name, fault)
-        if not faults:
-            self.notes.append(f"no key starts with {shown(self._keys.source.prefix)}")
+        if not faults and not self.present:
+            self.notes[b""] = f"no key starts with {shown(self._keys.source.prefix)}"
         return {name for name, fault in faults.items() if fault is None}
 
     def _tell_fault(self, name: bytes, fault: str) -> None:
-        self.notes.append(f"the key {shown(self._keys.source.prefix + name)} gets no file: {fault}")
+        self.notes[name] = f"the key {shown(self._keys.source.prefix + name)} gets no file: {fault}"
         if name_fault(name) is None:
-            self.lack = self.lack or self.notes[-1]
+            self.lack = self.lack or self.notes[name]
 
     def _is_left_over(self, known: KnownFile) -> bool:
         return known.is_left_over or not self._keys.continue_from(self._before.source)
@@ -166,11 +212,13 @@ class Plan:
             else:
                 self.record.removals[name] = known.written
                 return
-        self.notes.append(f"{shown_path(self._path, name)} has no key, but stays: {reason}")
+        note = f"{shown_path(self._path, name)} has no key, but stays: {reason}"
+        self.notes.setdefault(name, note)  # otherwise it has a key, which gets no file
 
     def _plan_prunes(self) -> None:
         gone = set(self.record.removals)
-        for path in sorted(self._before.directories, reverse=True):  # the innermost first
+        undecided = self._before.directories - self.record.directories
+        for path in sorted(undecided, reverse=True):  # the innermost first
             if not self._files.is_directory(path):
                 continue
             if path in self._needed_directories or not gone.issuperset(self._files.names_in(path)):
@@ -216,7 +264,19 @@ class Plan:
                     return
                 if is_editable:
                     self.record.files[name] = known._replace(is_left_over=False)
-                    self.notes.append(edit_note(shown_path(self._path, name), write.revision))
+                    self.notes[name] = edit_note(shown_path(self._path, name), write.revision)
                     return
         self.record.files[name] = KnownFile(write.checksum)
         self.record.writes.append(name)
+
+
+def _directories_above(names: Iterable[bytes]) -> set[bytes]:
+    inner = {name.rpartition(b"/")[0] for name in names} - {b""}  # many files share one directory
+    return inner.union(*map(parents, inner))
+
+
+def _without(by_name: Mapping[bytes, T], names: Iterable[bytes]) -> dict[bytes, T]:
+    rest = dict(by_name)
+    for name in names:
+        rest.pop(name, None)
+    return rest

@@ -3,10 +3,11 @@
 import errno
 import json
 import os
+import random
 import shutil
 import subprocess
 import sys
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -15,13 +16,16 @@ import pytest
 from raftpi.cli.follow import directory as followed_directory
 from raftpi.cli.follow import loop as followed_loop
 from raftpi.cli.follow import plan as followed_plan
+from raftpi.cli.follow import store as followed_store
 from raftpi.cli.follow import tree as followed_tree
 from raftpi.cli.follow.directory import FollowedDirectory
 from raftpi.cli.follow.file import FollowedFile
 from raftpi.cli.follow.loop import TRY_LIMIT_COUNT, Options
 from raftpi.cli.follow.store import HIDDEN
-from raftpi.errors import NewerVersion, Refused
+from raftpi.client import WatchEvent
+from raftpi.errors import NewerVersion, Refused, Unavailable
 from raftpi.system.permissions import ACL_ATTRIBUTE
+from tests.support.soak import soak_except, soak_size
 from tests.support.waiting import wait_until
 from tests.unit.cli.follow.following import NoQuorum, Site, files_in
 from tests.unit.cli.follow.test_followed_file import ACL, OTHER_ID, mode, set_acl
@@ -156,6 +160,67 @@ def test_a_change_opens_no_other_file(site, monkeypatch):
     monkeypatch.setattr(os, "open", opened := Mock(wraps=os.open))
     site.follow({"a": b"2"})
     assert {b"a", b"b"} & {call.args[0] for call in opened.call_args_list} == {b"a"}
+
+
+def test_a_change_lists_no_keys_and_reads_no_record(site, monkeypatch):
+    site.follow({"d/a": b"1", "e/b": b"1", "edited": b"1", ".no-file": b"1"})
+    (site.path / "edited").write_bytes(b"2")
+    assert site.turn() == ""
+    monkeypatch.setattr(followed_directory, "list_into", None)
+    monkeypatch.setattr(followed_store, "unpack_record", None)
+    site.follow({"d/a": b"2"})
+    site.follow({"e/b": None, "e": b"2", "f/c": b"2"})
+    assert site.files() == {"d/a": b"2", "e": b"2", "f/c": b"2", "edited": b"2"}
+
+
+@pytest.mark.parametrize("is_reset", [None, False, True])
+def test_all_keys_are_listed_after_a_reset_or_if_the_changes_are_gone(site, monkeypatch, is_reset):
+    site.follow({"a": b"1", "b": b"1"})
+    for _ in range(0 if is_reset else 11):  # more than the watch buffer holds
+        site.cluster.put(b"other", bytes(400_000))
+    site.write({"a": b"2", "b": None})
+    if is_reset is not None:
+        event = WatchEvent(revision=site.cluster.index, changes=(Mock(),), is_reset=is_reset)
+        site.follower._note_unread(event)
+    listing = Mock(wraps=followed_directory.list_into)
+    monkeypatch.setattr(followed_directory, "list_into", listing)
+    assert (site.turn(), site.files(), listing.called) == ("", {"a": b"2"}, is_reset is not False)
+
+
+def test_changes_that_need_all_keys_are_not_reported_before_those_were_read(site, monkeypatch):
+    site.follow({"a": b"1"})
+    reading = site.follower._reading
+    site.write({"a/b": b"2"})
+    with monkeypatch.context() as patch:
+        patch.setattr(followed_directory, "list_into", Mock(side_effect=Unavailable("no quorum")))
+        assert (site.turn().endswith("no quorum"), site.follower._reading) == (True, reading)
+    assert (site.turn(), site.files()) == ("", {"a/b": b"2"})
+
+
+@pytest.mark.parametrize("seed", soak_except({1}, range(1, soak_size(5, full=100))))
+def test_the_changed_keys_give_the_same_result_as_all_keys(site, seed):
+    def result(path, follower):
+        failure, record = follower._update(site.client), follower._store.record()
+        names = {one.relative_to(path) for one in path.rglob("*")}
+        return failure, follower._lack, files_in(path), names, record, follower._applied.writes
+
+    chance, other = random.Random(seed), site.path.with_name("other")
+    names = ["a", "a/b", "a/b/c", "d/e", "d/f", "d/g/h", "i", "j", ".k"]
+    with closing(FollowedDirectory(str(other), b"site/", Options(timeout_us=60 * 10**6))) as full:
+        for _ in range(60):
+            for _ in range(chance.randint(1, 2)):
+                site.write(
+                    {
+                        one: chance.choice([b"1", b"2", None, None])
+                        for one in chance.sample(names, 2)
+                    }
+                )
+            name, action = chance.choice(names), chance.random()
+            for file in (site.path / name, other / name) if action < 0.3 else ():
+                with suppress(OSError):
+                    file.unlink() if action < 0.15 else file.write_bytes(b"by hand")
+            full._settled = None
+            assert result(site.path, site.follower) == result(other, full)
 
 
 def test_a_file_that_is_edited_during_the_check_is_not_removed(site, capsys):
