@@ -119,10 +119,12 @@ class Follower:
         running.callback(self.command.kill)
         self._counted_s = 0.0
 
-    def await_files(self, count: int) -> None:
+    def await_files(self, count: int) -> float:
+        """Wait until so many files are written, and return `take_ms`."""
         assert self.command.stdout is not None
         if not all(b"has the value" in self.command.stdout.readline() for _ in range(count)):
             sys.exit("the command has failed")
+        return self.take_ms()
 
     def take_ms(self) -> float:
         """Return the processor time since the last call."""
@@ -148,17 +150,17 @@ def compare(client: Client, cluster: LocalCluster, trees: list[Path], key_count:
         return own / other
 
     def change_ms(followers: list[Follower], value: str) -> list[float]:
-        client.put(keys[-1], value)
         for one in followers:
-            one.await_files(1)
-        return [one.take_ms() for one in followers]
+            one.take_ms()
+        client.put(keys[-1], value)
+        # This tree first, or its time would include examinations during the wait for the release.
+        return [one.await_files(1) for one in reversed(followers)][::-1]
 
     with ExitStack() as running:
         words = ["watch", prefix, "--dir", str(cluster.directory), "--timeout", "60", "--file"]
         both = [Follower(tree, [*words, f"{tree}/{prefix}"], running) for tree in trees]
         for one in both:
             one.await_files(key_count)
-            one.take_ms()
         times_ms = [change_ms(both, str(number)) for number in range(3)]
         row("one change, ms", *map(median, zip(*times_ms, strict=True)))
         for pause_s in (SETTLING_S, IDLE_S):
@@ -175,7 +177,6 @@ def compare(client: Client, cluster: LocalCluster, trees: list[Path], key_count:
             client.put(key, "burst")
         own.command.send_signal(signal.SIGCONT)
         own.await_files(BURST_COUNT)
-        own.take_ms()
         print(f"| {key_count} | one change after a burst, ms | | {change_ms([own], '')[0]:.1f} | |")
     return max(ratios) <= IDLE_LIMIT_RATIO
 
