@@ -35,7 +35,8 @@ class LastChanges:
     async def advance(self) -> bool:
         """Begin the next round of `pages`. Return whether it begins anew, with all keys.
 
-        The first round does so, and a round after a `forget` that may concern an earlier result.
+        The first round does so, and each round in which an earlier result may have become wrong:
+        after a `forget`, or if the full history has already lost a change since the last round.
         """
         page = await self._read(_FORGETS)
         new = [one.name for one in page.forgotten if one.revision > self._revision]
@@ -45,7 +46,8 @@ class LastChanges:
             for name in new
             for prefix in self._prefixes
         )
-        self._after = 0 if is_forgotten else self._revision
+        has_gap = page.complete_after > self._revision
+        self._after = 0 if is_forgotten or has_gap else self._revision
         self._revision = page.revision
         return not self._after
 

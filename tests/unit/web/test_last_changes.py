@@ -9,12 +9,18 @@ import pytest
 
 from raftpi.command import Delete, Put
 from raftpi.coordination import Forget, Transaction
-from raftpi.errors import Unavailable
+from raftpi.errors import Timeout, Unavailable
 from raftpi.kv.history import USUAL_LIMITS
 from raftpi.kv.history_reads import PAGE_COUNT
 from raftpi.web import last_changes, live_data
 from tests.unit.web.guarded import USERS, GuardedGateway
 from tests.unit.web.test_watches import settle
+
+OUTAGES = [
+    Unavailable("no connection to tcp://pi2:7201", missing="connection"),
+    # A leader without power closes no connection.
+    Timeout("no answer within 5 s from tcp://pi2:7201 (a read, so nothing changed)"),
+]
 
 
 @pytest.fixture
@@ -137,6 +143,21 @@ def test_a_forgotten_value_leaves_the_list(gateway, name, later_count):
     asyncio.run(scenario())
 
 
+def test_a_row_goes_if_a_full_history_has_lost_a_later_change_of_its_key(gateway):
+    gateway.client.machine._history.limits = USUAL_LIMITS._replace(chains_bytes=2000)
+
+    async def scenario():
+        write(gateway, {"large": "x" * 3000, "small": "1"})
+        stream = await gateway.ask("admin", "GET /v1/events?changes=true")
+        assert set(table(stream, "changes")) == {"large", "small"}
+        write(gateway, {"large": None})
+        await settle()
+        assert table(stream, "changes") == {"small": (None, "1")}
+        assert len([one for one in events(stream, "changes") if one.get("reset")]) == 2
+
+    asyncio.run(scenario())
+
+
 def test_the_list_is_read_anew_after_an_outage_and_in_another_cluster(gateway):
     async def scenario():
         stream = await gateway.ask("writer", "GET /v1/events?changes=true")
@@ -167,8 +188,25 @@ def test_long_values_are_sent_from_near_their_first_difference(gateway):
     asyncio.run(scenario())
 
 
-def test_an_error_of_an_outage_has_a_summary_without_addresses(cluster, http):
-    cluster.client.failure = Unavailable("no connection to tcp://pi2:7201", missing="connection")
-    problem = http.get("/v1/kv/a").json()
-    assert problem["detail"] == "no connection to tcp://pi2:7201"
+@pytest.mark.parametrize("error", OUTAGES)
+@pytest.mark.parametrize("path", ["/v1/kv/a", "/client/read/a", "/v1/ttl/a"])
+def test_an_error_of_an_outage_has_a_summary_without_addresses(cluster, http, path, error):
+    cluster.client.failure = error
+    problem = http.get(path).json()
+    assert problem["detail"] == str(error)
     assert problem["summary"] == "the cluster does not answer."
+
+
+@pytest.mark.parametrize("error", OUTAGES)
+def test_an_old_table_names_no_address(gateway, monkeypatch, error):
+    async def fail(_client, _call):
+        raise error
+
+    async def scenario():
+        stream = await gateway.ask("writer", "GET /v1/events?changes=true")
+        monkeypatch.setattr(last_changes, "make_async_call", fail)
+        await settle()
+        stale = "The gateway cannot read them: the cluster does not answer."
+        assert events(stream, "changes")[-1]["stale"] == stale
+
+    asyncio.run(scenario())
