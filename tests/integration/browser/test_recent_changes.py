@@ -144,6 +144,28 @@ def test_a_forgotten_value_leaves_the_list_and_the_editor(open_editor, client):
 
 
 @pytest.mark.soak
+@pytest.mark.parametrize(("typed", "present"), [("", "staple"), ("", None), ("mine", "staple")])
+def test_a_forgotten_value_leaves_the_field_but_typed_text_stays(
+    open_editor, client, typed, present
+):
+    client.put("wifi/password", "hunter2")
+    editor = open_editor(**PHONE)
+    editor.open("wifi/password")
+    expect(editor.author).to_be_visible()
+    if typed:
+        editor.field.fill(typed)
+    if present:
+        client.put("wifi/password", present)
+    else:
+        client.delete("wifi/password")
+    expect(editor.earlier).to_contain_text("hunter2")
+    expect(editor.field).to_have_value(typed or "hunter2")
+    client.forget("wifi/password")
+    expect(editor.dialog).to_contain_text("Older values were erased")
+    assert editor.field.input_value() == (typed or present or "")
+
+
+@pytest.mark.soak
 def test_undo_writes_the_last_value_and_no_forgotten_value(open_editor, client):
     client.put("note", "first")
     editor = open_editor(**PHONE)

@@ -220,8 +220,17 @@ export class Edit {
       this.#begin(entry);
       this.send('load');
     });
-    this.history = new KeyHistory(this.stored, () => this.#onChange());
+    this.history = new KeyHistory(this.stored, () => {
+      this.#dropForgotten();
+      this.#onChange();
+    });
     this.stored.follow();
+  }
+
+  /** An untouched field keeps the value with which the user began, unless that was forgotten. */
+  #dropForgotten() {
+    if (!this.allows('save') || this.hasTyped || !this.isOvertaken) return;
+    if (this.history?.hasForgotten(this.original)) this.#begin(this.present);
   }
 
   /** If the key shows that a write with an unknown outcome took effect, go on from there. */

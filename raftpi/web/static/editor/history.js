@@ -136,6 +136,15 @@ export class KeyHistory {
     await this.update();
   }
 
+  /** Whether a `forget` has erased an entry that the key no longer has. */
+  hasForgotten(entry) {
+    // An earlier answer lacks the change that has replaced the entry.
+    if (!this.#answer || this.#answeredFor !== this.#stored.entry) return false;
+    const { changes, forgotten } = this.#answer;
+    const isKept = changes.some((change) => isSameValue(entryBefore(change), entry));
+    return exists(entry) && !isKept && forgotten.some(({ revision }) => revision > entry.revision);
+  }
+
   /** Say who has given the key its present value, if the history is sure of that. */
   authorView() {
     const { entry } = this.#stored;
