@@ -181,9 +181,9 @@ customElements.define('raft-drills', class extends PageElement {
     if (this.error?.situation !== situation(state)) this.error = null;
     const before = this.termBefore;
     const isShown = drill && drill.id !== this.hiddenId;
-    // A drill that ended before its fault has no result. Its last event says why.
+    // A drill that ended before its fault has no result. Its first failure says why.
     const endedEarly = isShown && drill.phase === 'ended' && !drill.verdict;
-    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.error?.text ?? (endedEarly ? drill.said.at(-1) : '')}</p>
+    return html`<h2>Fault injection</h2><p class="notice" role="alert">${this.error?.text ?? (endedEarly ? drill.said.find((text) => text.startsWith('✗')) : '')}</p>
       ${isShown && !endedEarly ? drillView(
         drill,
         // Without pre-vote, each of these pre-votes would have been an election with a new term.

@@ -14,14 +14,20 @@ export const tokenHeader = (secret = token) => (secret ? { 'Raftpi-Token': secre
 /** Whether the gateway has refused the token. A proxy that wants its password answers with the same status. */
 export const isRefusal = (response) => response?.status === 401 && response.headers.get('WWW-Authenticate') === 'Bearer';
 
+/** The page is emptied first. Otherwise the editor would offer to stay on it, with the former token. */
+function reload() {
+  document.body.replaceChildren();
+  location.reload();
+}
+
 export function logOut() {
   store('token', null);
-  location.reload();
+  reload();
 }
 
 /** Follow a login or logout in another tab, or on a later page of the history. */
 function reloadForNewToken() {
-  if (stored('token') !== token) location.reload();
+  if (stored('token') !== token) reload();
 }
 addEventListener('storage', reloadForNewToken);
 addEventListener('pageshow', reloadForNewToken);

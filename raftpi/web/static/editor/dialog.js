@@ -25,10 +25,16 @@ class Editor extends RowsElement {
   constructor() {
     super();
     addEventListener('beforeunload', (event) => {
-      if (!this.edit?.hasUnsavedWork && !hasOpenWrites()) return;
+      if (!this.isConnected || !(this.edit?.hasUnsavedWork || hasOpenWrites())) return;
       event.preventDefault();
       event.returnValue = true; // Chrome before 119 asks only with this
     });
+  }
+
+  /** The page removes the editor when the user's token has ended. */
+  disconnectedCallback() {
+    super.disconnectedCallback();
+    this.edit?.stored?.stop();
   }
 
   get #dialog() {
@@ -144,7 +150,7 @@ class Editor extends RowsElement {
 
   /** A browser closes the dialog by itself when Back is pressed twice. That answers no question. */
   #stayOpen() {
-    if (this.edit && !this.#dialog.open) this.#dialog.showModal();
+    if (this.edit && this.isConnected && !this.#dialog.open) this.#dialog.showModal();
   }
 
   view() {
