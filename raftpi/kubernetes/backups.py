@@ -26,11 +26,12 @@ Report = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """A file that is a whole backup with `count` keys."""
+    """A file that is a whole backup with `count` keys. `is_bare`: see `KeyFile.is_bare`."""
 
     path: Path
     header: BackupHeader
     count: int
+    is_bare: bool
 
     @property
     def is_restored(self) -> bool:
@@ -100,7 +101,7 @@ def newest_backup(directory: Path, report: Report) -> Backup:
     if not found:
         raise Refused(f"there is no whole backup in {directory}")
     found.sort(key=lambda backup: dates_s[backup.path])
-    useful = [backup for backup in found if backup.count or backup.is_restored] or found[-1:]
+    useful = [backup for backup in found if backup.is_restored or not backup.is_bare] or found[-1:]
     if useful[-1] != found[-1]:
         report(f"passed over {found[-1]}: its cluster was founded anew, and is empty")
     if len(useful) > 1 and not useful[-1].is_restored:
@@ -116,9 +117,9 @@ def read_backup(path: Path) -> Backup:
     """Check a whole file. Raises OSError, and RaftpiError if it is damaged or no backup."""
     with path.open("rb") as file:
         keys = KeyFile(file, str(path))
-    if keys.header is None:
-        raise Refused(f"{path} is not a backup")
-    return Backup(path, keys.header, keys.count)
+        if keys.header is None:
+            raise Refused(f"{path} is not a backup")
+        return Backup(path, keys.header, keys.count, keys.is_bare())
 
 
 def _first_whole(copies: Iterable[Copy], report: Report) -> Backup | None:

@@ -19,7 +19,6 @@ from raftpi.cli.output_file import naming, open_stream, sync_stream
 from raftpi.cli.stale import read_stale
 from raftpi.client.find_cluster import has_config
 from raftpi.command import Item
-from raftpi.coordination import RECORD_PREFIXES
 from raftpi.errors import RaftpiError, UsageError
 from raftpi.formats.json_input import CHUNK_BYTES
 from raftpi.formats.units import shown_bytes
@@ -72,7 +71,7 @@ def backup(arguments: "Namespace") -> int:
 class Saved:
     """A backup that was written, with `count` keys. `earlier` has what `path` had before.
 
-    `is_bare`: see `_is_bare`.
+    `is_bare`: see `KeyFile.is_bare`.
     """
 
     path: Path
@@ -147,16 +146,11 @@ def _is_whole(path: Path) -> bool:
         return False
 
 
-def _is_bare(backup: KeyFile) -> bool:
-    """Return whether it holds only raftpi's own records, which also appear in an empty cluster."""
-    return all(item.key.startswith(RECORD_PREFIXES) for item in backup.items())
-
-
 def _has_keys(path: Path) -> bool:
     try:
         with path.open("rb") as file:
             source = KeyFile(file, str(path))
-            return source.header is not None and not _is_bare(source)
+            return source.header is not None and not source.is_bare()
     except (OSError, RaftpiError):
         return False
 
@@ -275,7 +269,7 @@ def _save(
             with suppress(OSError):
                 # Read it from the disk if possible, not from memory.
                 drop_cached_pages(file.fileno(), 0, 0)
-            is_bare = _is_bare(KeyFile(file, str(path)))
+            is_bare = KeyFile(file, str(path)).is_bare()
     if found.st_mode & (stat.S_IRGRP | stat.S_IROTH):
         print_note(f"other users can read {path}: its file system does not store permissions")
     return Saved(

@@ -29,7 +29,7 @@ MIDNIGHT_S = timegm((2024, 5, 1, 0, 0, 0))
 RESTORED = RECOVERED_INDEX_STEP
 
 
-def save(directory, hour, *, cluster=1, revision=100, count=2):
+def save(directory, hour, *, cluster=1, revision=100, count=2, prefix=b""):
     made_s = MIDNIGHT_S + hour * HOUR_S
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(made_s))
     header = BackupHeader(
@@ -37,7 +37,7 @@ def save(directory, hour, *, cluster=1, revision=100, count=2):
     )
     path = directory / next(names_from(made_s))
     with path.open("wb") as file, compressed(file) as opened:
-        items = [Item(key=b"%d" % n, value=b"value", revision=1) for n in range(count)]
+        items = [Item(key=prefix + b"%d" % n, value=b"value", revision=1) for n in range(count)]
         write_backup(opened, header, items)
     return path
 
@@ -110,7 +110,7 @@ def test_a_cluster_that_was_founded_anew_hides_nothing(tmp_path):
     assert newest(tmp_path) == (empty, "")
     good = save(tmp_path, 1)
     assert newest(tmp_path) == (good, "")
-    save(tmp_path, 2, cluster=2, revision=2, count=0)
+    save(tmp_path, 2, cluster=2, revision=2, count=1, prefix=b"raftpi/devices/")
     path, notes = newest(tmp_path)
     assert (path, "founded anew, and is empty" in notes) == (good, True)
     used = save(tmp_path, 3, cluster=2, revision=900, count=1)

@@ -97,11 +97,12 @@ class Devices:
         for outcome in self._found:
             if outcome.is_awaited:
                 self._mark(outcome)
+        unsure = {one.stored.host for one in self._found if one.stored.report.followed(replaced)}
         return [
             outcome
             for outcome in self._found
             if outcome.state is not State.APPLIED
-            or (self._is_fresh(outcome) and not outcome.stored.report.followed(replaced))
+            or (self._is_fresh(outcome) and outcome.stored.host not in unsure)
         ]
 
     def _is_fresh(self, outcome: Outcome) -> bool:

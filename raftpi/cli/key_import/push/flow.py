@@ -87,7 +87,9 @@ def _confirm(
     if revert and (lost := [key for key in changes.deleted if key in changes.found.leases]):
         print_note(f"`revert` does not bring back keys that had a TTL: {named_keys(lost)}")
     outcomes = Devices(target, changes, revision, history).confirm()
-    refused = [outcome for outcome in outcomes if outcome.state is State.FAILED]
+    failed = [outcome for outcome in outcomes if outcome.state is State.FAILED]
+    # No revert helps a device that applied these keys, and failed later.
+    refused = [one for one in failed if one.stored.report.applied < one.due_revision]
     # An earlier import may have been refused too, or this import may have changed nothing.
     first_refused = min((_first_unapplied(one, history) for one in refused), default=revision)
     if first_refused != revision:
@@ -100,7 +102,7 @@ def _confirm(
         print_outcomes(outcomes, cluster_words(arguments))
         if first_refused != revision:
             _print_revert("the first refused change and later changes", revert)
-    return NOT_APPLIED if refused else 0
+    return NOT_APPLIED if failed else 0
 
 
 def _first_unapplied(outcome: Outcome, history: PrefixHistory) -> int:

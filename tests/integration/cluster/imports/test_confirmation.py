@@ -77,14 +77,22 @@ def test_after_two_refusals_the_revert_goes_back_to_what_was_applied(run, client
     assert (code, values(client)) == (6, {b"site/a": b"1"})
 
 
+def test_no_revert_is_offered_for_a_failure_after_the_keys_were_applied(run, client):
+    write({"a": b"1"})
+    good = json.loads(run(f"{PUSH} --json")[1])["revision"]
+    report(client, "pi1", "/etc/x", "site/", good, REFUSAL, applied=good)
+    code, out, _ = run(PUSH)
+    assert (code, "revert" in out) == (6, False)
+
+
 def test_a_report_on_a_later_value_confirms_nothing(run, client, monkeypatch):
     commit = flow.commit
 
     def commit_and_be_replaced(target, transaction):
         revision = commit(target, transaction)
         later = client.put("site/a", "theirs")
-        for host, follows in (("pi1", "site/"), ("pi2", "site/b")):
-            report(client, host, "/etc/x", follows, later)
+        for host, follows in (("pi1", "site/"), ("pi1", "site/b"), ("pi2", "site/b")):
+            report(client, host, f"/etc/{follows}", follows, later)
         return revision
 
     monkeypatch.setattr(flow, "commit", commit_and_be_replaced)
