@@ -70,6 +70,8 @@ class Checksums:
 
     def save(self, changes: Changes) -> None:
         """Store the checksums of all files, also if no key was written. A failure is a note."""
+        if not changes.wanted.values and not changes.deleted:
+            return
         records = defaultdict[bytes, dict[str, int]](dict, {self._own_key: {}})
         for key, stored in self._stored.items():
             records[key] = {} if self._target.arguments.delete else dict(stored)

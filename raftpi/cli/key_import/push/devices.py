@@ -17,6 +17,7 @@ from raftpi.cli.shell_word import shell_word
 from raftpi.coordination import DEVICES_PREFIX
 from raftpi.errors import PermissionDenied, RaftpiError
 from raftpi.system import clock
+from raftpi.system.durations import plain_number
 from raftpi.text import named_keys
 
 # A follower may pause for 10 s between two reports, and for 5 s between two reloads.
@@ -116,7 +117,7 @@ class Devices:
         self._awaited_keys = {outcome.stored.key for outcome in awaited}
         wait_s = _wait_s(self._target)
         if sys.stderr.isatty():
-            print_note(f"waits up to {wait_s:g} s for {_hosts(awaited)}")
+            print_note(f"waits up to {plain_number(wait_s)} s for {_hosts(awaited)}")
         end_us = clock.now_us() + wait_s * 1e6
         with self._target.client.watch(DEVICES_PREFIX, after=0) as events:
             while any(one.is_awaited for one in self._found) and clock.now_us() < end_us:
