@@ -20,6 +20,8 @@ OUTAGES = [
     Unavailable("no connection to tcp://pi2:7201", missing="connection"),
     # A leader without power closes no connection.
     Timeout("no answer within 5 s from tcp://pi2:7201 (a read, so nothing changed)"),
+    Unavailable("the program at tcp://pi2:7201 is not raftpi"),
+    Unavailable("no leader (an election is running); tcp://pi2:7201 answers for another cluster"),
 ]
 
 
@@ -195,6 +197,11 @@ def test_an_error_of_an_outage_has_a_summary_without_addresses(cluster, http, pa
     problem = http.get(path).json()
     assert problem["detail"] == str(error)
     assert problem["summary"] == "the cluster does not answer."
+
+
+def test_a_plain_reason_gets_no_summary(cluster, http):
+    cluster.client.failure = Unavailable("no leader (an election is running)")
+    assert "summary" not in http.get("/v1/kv/a").json()
 
 
 @pytest.mark.parametrize("error", OUTAGES)
