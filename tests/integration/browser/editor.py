@@ -21,7 +21,8 @@ class Editor:
         self.filter = page.get_by_role("searchbox")
         self.dialog = page.get_by_role("dialog")
         self.recent = self.keys.locator("raft-recent-changes")
-        self.changes = self.recent.get_by_role("listitem")
+        # Without the rows that only keep their place after "Put back".
+        self.changes = self.recent.get_by_role("listitem").filter(has_not_text="✓ Is back")
         self.hint = page.locator(".hint")
         self.author = self.dialog.locator(".author")
         self.earlier = self.dialog.get_by_role("list", name="Earlier values")

@@ -6,12 +6,12 @@ import pytest
 from playwright.sync_api import expect
 
 from raftpi.chaos.runner import PREFIX as DRILL_PREFIX
-from raftpi.command import Put
+from raftpi.command import Delete, Put
 from raftpi.kv.history import DEPTH_COUNT
 from raftpi.web.live_data import ROW_COUNT
 from raftpi.web.tokens import add_token
 from tests.integration.browser.accessibility import accessibility_problems
-from tests.integration.browser.editor import PHONE, Editor
+from tests.integration.browser.editor import HISTORY, PHONE, Editor
 from tests.integration.browser.token_gateway import log_in
 from tests.integration.browser.visit import Visit
 from tests.support.soak import soak_except
@@ -166,6 +166,22 @@ def test_a_forgotten_value_leaves_the_field_but_typed_text_stays(
 
 
 @pytest.mark.soak
+def test_a_value_that_is_forgotten_during_a_question_leaves_the_field(open_editor, client):
+    client.put("wifi/guest", "hunter2")
+    editor = open_editor(**PHONE)
+    editor.open("wifi/guest")
+    editor.press("Delete")
+    client.put("wifi/guest", "staple")
+    client.forget("wifi/guest")
+    element = editor.page.locator("raft-editor").element_handle()
+    editor.page.wait_for_function(
+        "({ edit }) => edit.history.hasForgotten(edit.original)", arg=element
+    )
+    editor.press("Keep it")
+    expect(editor.field).to_have_value("staple")
+
+
+@pytest.mark.soak
 def test_undo_writes_the_last_value_and_no_forgotten_value(open_editor, client):
     client.put("note", "first")
     editor = open_editor(**PHONE)
@@ -178,7 +194,65 @@ def test_undo_writes_the_last_value_and_no_forgotten_value(open_editor, client):
     client.forget("note")
     undo.tap()
     editor.expect_result("failed", "its last value is no longer known")
+    expect(editor.results("failed").get_by_role("button")).to_have_text(["Close"])
     assert client.get("note") is None
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("device", ["finger", "keyboard"])
+def test_further_presses_put_back_no_other_key(open_editor, client, device):
+    keys = [f"{device}/{name}".encode() for name in "abc"]
+    client.transaction([Put(key=key, value=b"1") for key in keys])
+    client.transaction([Delete(key=key) for key in keys])
+    editor = open_editor(**PHONE)
+    editor.filter.fill(device)
+    editor.open_changes()
+    buttons = editor.recent.get_by_role("button")
+    expect(buttons).to_have_text(["Put back"] * 3)
+    buttons.first.tap(trial=True)
+    boxes = [one.bounding_box() for one in buttons.all()]
+
+    def press():
+        if device == "finger":
+            editor.page.touchscreen.tap(boxes[0]["x"] + 20, boxes[0]["y"] + 20)
+        else:
+            editor.page.keyboard.press("Enter")
+
+    if device == "keyboard":
+        buttons.first.focus()
+    press()
+    editor.expect_result("committed", "Saved")
+    press()
+    expect(editor.change(f"{device}/a")).to_contain_text("Created")
+    press()
+    expect(buttons).to_have_text(["✓ Is back", "Put back", "Put back"])
+    expect(buttons.first).to_be_focused()
+    expect(editor.recent.get_by_role("heading").first).to_have_text("Deleted keys 2")
+    assert [one.bounding_box() for one in buttons.all()] == boxes
+    expect(editor.results("pending").or_(editor.results("failed"))).to_have_count(0)
+    assert [client.get(key) is not None for key in keys] == [True, False, False]
+    client.forget(keys[0])
+    expect(buttons).to_have_text(["Put back"] * 2)
+
+
+@pytest.mark.soak
+def test_a_key_that_is_back_already_is_no_failure(open_editor, client):
+    create_and_delete(client, "twice", "1")
+    editor = open_editor(**PHONE)
+    editor.open_changes()
+    editor.page.route(HISTORY, lambda route: (client.put("twice", "1"), route.continue_()), times=1)
+    editor.put_back("twice")
+    editor.expect_result("committed", "Saved")
+
+
+@pytest.mark.soak
+def test_a_name_that_fits_in_no_url_is_left_to_the_command(open_editor, client):
+    create_and_delete(client, "..", "1")
+    editor = open_editor(**PHONE)
+    editor.open_changes()
+    editor.put_back("..")
+    editor.expect_result("failed", 'Use the command "raftpi revert"')
+    expect(editor.results("failed").get_by_role("button")).to_have_text(["Close"])
 
 
 @pytest.mark.soak

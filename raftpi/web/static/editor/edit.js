@@ -108,6 +108,7 @@ export class Edit {
     if (!this.allows(event)) return;
     this.state = stateAfter(this.state, event);
     if (this.state === 'closed') this.stored?.stop();
+    this.#dropForgotten(); // a question may have delayed this
     this.#onChange(event);
   }
 

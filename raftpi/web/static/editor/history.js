@@ -6,10 +6,10 @@ import {
   afterRetry,
   entryWith,
   exists,
+  failureToSend,
   isSameValue,
   MISSING,
   StoredKey,
-  whyUnreachable,
 } from './store.js';
 
 const RETRY_MS = 2000;
@@ -48,25 +48,30 @@ function describeTime({ time, time_is_synchronised: isSynchronised }) {
 export const describeChange = (change, verb = VERBS[change.kind]) =>
   html`${verb} by <bdi>${change.author.text}</bdi> ${describeTime(change)}.`;
 
-const readLastChange = (key) => request('GET', `/v1/history/${key}?limit=1`);
+const readLastChanges = (key, count) => request('GET', `/v1/history/${key}?limit=${count}`);
 
 /**
  * Create a key with the value that it had last. Return the result with `wanted`, and never throw.
  * `known` is the entry that this page has deleted or has tried to put back, if any.
+ * A failure with `isFinal` would be the same on each further try.
  */
 async function writeLastValue(key, known) {
   const failure = (detail) => ({ outcome: 'failed', detail, wanted: known });
-  if (whyUnreachable(key)) return failure(whyUnreachable(key));
-  const answer = await readLastChange(key).catch((error) => ({ error }));
+  const unsent = failureToSend(key, 'revert');
+  if (unsent) return unsent;
+  const answer = await readLastChanges(key, 2).catch((error) => ({ error }));
   // A cluster with an earlier feature level refuses the request, because it keeps no history.
   if (answer.error && answer.error.status !== 400) return failure(answer.error.detail);
-  const { changes: [last] = [], forgotten = [] } = answer;
+  const { changes = [], forgotten = [] } = answer;
+  const [last, previous] = changes.toReversed();
   if (last && last.kind !== 'deleted') {
-    const isDone = known && isSameValue(entryAfter(last), known);
+    // An earlier press, or another user, may have put the key back.
+    const deleted = known ?? (previous?.kind === 'deleted' && entryBefore(previous));
+    const isDone = deleted && isSameValue(entryAfter(last), deleted);
     return isDone ? { outcome: 'committed' } : failure(EXISTS_AGAIN);
   }
   if (!last && (!known || forgotten.some(({ revision }) => revision > known.revision))) {
-    return failure('its last value is no longer known.');
+    return { ...failure('its last value is no longer known.'), isFinal: true };
   }
   const wanted = last ? entryBefore(last) : known;
   const result = await new StoredKey(key).write(MISSING, wanted);
@@ -84,7 +89,7 @@ export async function putBack(source, { key, name, entry }, earlier) {
   const tried = await writeLastValue(key, earlier?.outcome === 'unknown' ? earlier.wanted : entry);
   const result = tried.detail === EXISTS_AGAIN ? tried : afterRetry(earlier, tried);
   const again = { label: 'Try again', run: () => putBack(source, { key, name, entry }, result) };
-  show(result, result.outcome === 'committed' ? undefined : again);
+  show(result, result.outcome === 'committed' || tried.isFinal ? undefined : again);
 }
 
 /** The history of a `StoredKey`, which is read again whenever it has changed. */
@@ -107,7 +112,7 @@ export class KeyHistory {
     if (!this.#stored.isFollowing) return;
     const shown = this.#answer?.changes.at(-1);
     if (shown && this.#isShown && !this.#isReading && !document.hidden) {
-      const answer = await readLastChange(this.#stored.key).catch(() => null);
+      const answer = await readLastChanges(this.#stored.key, 1).catch(() => null);
       if (answer && answer.changes[0]?.revision !== shown.revision) {
         this.#answeredFor = null;
         this.update();

@@ -26,10 +26,17 @@ export const afterRetry = (earlier, result) =>
     ? { ...earlier, detail: result.detail }
     : result;
 
-/** Return why no request for a key can be sent, or ''. */
-export function whyUnreachable(key) {
-  if (state.isDisconnected) return 'there is no connection to the gateway.';
-  return /^\.\.?$/.test(key) ? 'a browser cannot put this name into a URL. Use a command.' : '';
+/**
+ * Return the failure `{ outcome, detail, isFinal }` if no request for a key can be sent, or null.
+ * `command` is the command of raftpi that does what the user wants.
+ */
+export function failureToSend(key, command) {
+  if (/^\.\.?$/.test(key)) {
+    const detail = `a browser cannot put this name into a URL. Use the command "raftpi ${command}".`;
+    return { outcome: 'failed', detail, isFinal: true };
+  }
+  const detail = 'there is no connection to the gateway.';
+  return state.isDisconnected ? { outcome: 'failed', detail } : null;
 }
 
 async function read(key) {
@@ -107,7 +114,8 @@ export class StoredKey {
    */
   async write(shown, wanted, ttlS) {
     const failure = (detail) => ({ outcome: 'failed', detail });
-    if (whyUnreachable(this.key)) return failure(whyUnreachable(this.key));
+    const unsent = failureToSend(this.key, exists(wanted) ? 'put' : 'delete');
+    if (unsent) return unsent;
     for (let attempt = 0; attempt < ATTEMPT_COUNT; attempt++) {
       // Values are compared, and not revisions: a program may write the same value again, and a
       // cluster that has replaced the shown one gives the same revisions again.
