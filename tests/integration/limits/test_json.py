@@ -63,6 +63,7 @@ def test_too_large_a_transaction_is_refused():
 
 
 @pytest.mark.parametrize(("value_mib", "line_mib"), [(1, 16), (4, 24)])
+@pytest.mark.slow
 def test_too_long_a_line_behind_gzip_is_refused_before_it_is_parsed(value_mib, line_mib):
     def keys(mib):
         line = gzip.compress(b'{"key": "a", "value": "1"}') + gzip.compress(b" " * (1 << 20)) * mib

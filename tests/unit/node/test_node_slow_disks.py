@@ -122,6 +122,7 @@ def test_a_hanging_disk_causes_no_false_acknowledgement_and_stops_no_heartbeats(
         assert all(key_is_there(cluster, node_id, outcome.request) for node_id in cluster.boards)
 
 
+@pytest.mark.slow
 def test_waiting_entries_are_acknowledged_when_the_disk_works_again() -> None:
     cluster = VirtualCluster(3, seed=1)
     leader = cluster.elect()

@@ -53,6 +53,7 @@ def test_a_follower_answers_queries_from_an_installed_snapshot() -> None:
         assert node.machine._store.get(b"key%d" % number) is not None  # type: ignore[attr-defined]
 
 
+@pytest.mark.slow
 def test_a_slow_follower_catches_up_although_new_snapshots_are_due() -> None:
     """Three snapshots are due while one is being sent. None of them may restart the sending."""
     cluster = VirtualCluster(3, 1, snapshot_entry_count=10, limits=Limits(trailing_count=0))
@@ -115,6 +116,7 @@ def test_the_log_stays_short_in_memory_and_on_disk() -> None:
     assert max(size for _, size in late) <= 1.1 * max(size for _, size in early) < 200_000
 
 
+@pytest.mark.slow
 def test_snapshots_are_made_on_a_disk_that_is_always_busy() -> None:
     """Commands arrive faster than the disk syncs, so a batch is always waiting."""
     cluster = VirtualCluster(3, 1, snapshot_entry_count=50, limits=Limits(trailing_count=20))

@@ -111,6 +111,7 @@ def test_a_link_that_is_full_of_data_is_not_weak():
     assert wifi.new_terms_in(20) == 1
 
 
+@pytest.mark.slow
 def test_the_leadership_goes_in_no_circle_if_every_leader_is_slow():
     wifi, term_count = Wifi(), 0
     for _ in range(100):
@@ -119,6 +120,7 @@ def test_the_leadership_goes_in_no_circle_if_every_leader_is_slow():
     assert term_count == 2
 
 
+@pytest.mark.slow
 def test_a_preferred_node_leads_again_only_when_its_link_is_good(monkeypatch):
     monkeypatch.setattr("raftpi.node.peers.weak_link.HOLD_DOWN_US", 30 * SECOND_US)
     wifi = Wifi(priorities={1: 10, 2: 0, 3: 0})
@@ -129,6 +131,7 @@ def test_a_preferred_node_leads_again_only_when_its_link_is_good(monkeypatch):
     assert wifi.cluster.leader() == 1
 
 
+@pytest.mark.slow
 def test_a_preferred_node_that_is_late_only_as_a_leader_does_not_lead_again_soon():
     wifi, term_count = Wifi(priorities={1: 10, 2: 0, 3: 0}), 0
     for _ in range(100):
@@ -138,6 +141,7 @@ def test_a_preferred_node_that_is_late_only_as_a_leader_does_not_lead_again_soon
 
 
 @pytest.mark.parametrize(("stalled", "leader", "attempt_count"), [((2,), 3, 1), ((2, 3), 1, 4)])
+@pytest.mark.slow
 def test_followers_that_get_no_entries_cause_few_attempts(stalled, leader, attempt_count):
     wifi = Wifi()
     cluster = wifi.cluster

@@ -39,6 +39,7 @@ def run_part(seed):
     return "\n".join(lines)
 
 
+@pytest.mark.slow
 def test_programs_keep_the_rule_in_every_case():
     missing = list(CASES)
     for seed in SEEDS:

@@ -193,6 +193,7 @@ def _short_pages(monkeypatch):
 @pytest.mark.parametrize(
     ("limits", "forget_share"), [(USUAL_LIMITS, 0.05), (SMALL_LIMITS, 0)], ids=["forget", "evict"]
 )
+@pytest.mark.slow
 def test_a_revert_is_exact_or_refused_for_a_reason(limits, forget_share, has_buffer):
     outcomes = outcomes_of(12, 150, 0.2, forget_share, limits=limits, has_buffer=has_buffer)
     assert outcomes["reverted"] > 100

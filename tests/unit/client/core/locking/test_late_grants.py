@@ -84,6 +84,7 @@ class Program:
 
 
 @pytest.mark.parametrize("take", [Program.lease, Program.lock])
+@pytest.mark.slow
 def test_it_is_kept_whenever_the_first_leader_appears(take):
     lost = []
     for boot_us in range(TTL_US // 2, TTL_US, CONNECT_US // 4):
@@ -94,6 +95,7 @@ def test_it_is_kept_whenever_the_first_leader_appears(take):
     assert lost == []
 
 
+@pytest.mark.slow
 def test_a_lock_with_the_lease_of_the_last_one_is_kept_whenever_the_leader_returns():
     lost = []
     for boot_us in range(1_200_000, 1_800_000, 40_000):
