@@ -1,5 +1,6 @@
 """`raftpi notify` with a real daemon and receiver, on virtual time."""
 
+import itertools
 import shutil
 import time
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from raftpi.cli import connection
+from raftpi.cli.device_reports import Report
 from raftpi.cli.main import main
 from raftpi.client import Client
 from raftpi.config.file import load_config
@@ -66,7 +68,7 @@ def test_an_outage_is_told_once_and_its_end_after_a_reboot(make_cluster, tmp_pat
 
 @pytest.mark.slow
 def test_the_verdict_names_the_board_whose_entries_are_gone(make_cluster, monkeypatch):
-    monkeypatch.setattr("raftpi.cli.commands.notify._entry_problems", lambda *_: [])
+    monkeypatch.setattr("raftpi.cli.commands.notify._stored_problems", lambda *_: [])
     cluster = make_cluster(3)
     paths = [Path(cluster.node(number).config) for number in (1, 2, 3)]
     for path in paths:
@@ -83,3 +85,23 @@ def test_the_verdict_names_the_board_whose_entries_are_gone(make_cluster, monkey
 
     with Client(cluster.endpoints()) as client:
         wait_until(lambda: named() == ["entries_differ:pi3"], "pi3 is named", 60)
+
+
+@pytest.mark.slow
+def test_a_device_that_refused_its_files_is_told(make_cluster, tmp_path, monkeypatch):
+    cluster, log = make_cluster(1), tmp_path / "requests"
+    path = cluster.node(1).config
+    settings, minutes = Path(path).with_name("notify.toml"), itertools.count(0, 2)
+
+    def is_told():
+        uptime_s = next(minutes) * 60
+        monkeypatch.setattr(check, "now_s", lambda: (uptime_s, time.time()))
+        main(["notify", "--config", path])
+        return any("attic has not applied" in one["body"] for one in requests(log))
+
+    cluster.start()
+    with receiving(log) as url, Client(cluster.endpoints(), timeout_s=30) as client:
+        settings.touch(0o600)
+        settings.write_text(f'url = "{url}/topic"')
+        client.put("raftpi/devices/attic/etc/x", Report(b"x/", True, 1, "it failed").packed())
+        wait_until(is_told, "the owner is told", 60)

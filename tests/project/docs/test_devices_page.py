@@ -26,5 +26,8 @@ def test_the_examples_print_what_the_page_shows(tmp_path_factory, monkeypatch):
                 assert comparable(output) == comparable(shown)
                 assert exit_code == (6 if "not applied" in shown else 0)
                 revert = re.search("raftpi revert .*", output)[0].replace(SHOWN_HOME, "~")
+            elif shown.startswith("nothing to do"):
+                # It also confirms the change by hand if the follower has not reported it yet.
+                terminal.check(f"{command} | grep -v '^applied on'", shown)
             else:
                 terminal.check(command, shown)
