@@ -45,7 +45,9 @@ def in_missing_submodules(directory: Path, names: Iterable[bytes]) -> set[bytes]
 
     @cache
     def submodules(checkout: bytes | None) -> tuple[bytes, ...]:
-        entries = () if checkout is None else _git(checkout, ["ls-files", "--stage", "-z"])
+        if checkout is None:
+            return ()
+        entries = _git(checkout, ["ls-files", "--stage", "-z"])
         paths = [entry.partition(b"\t")[2] for entry in entries if entry.startswith(_SUBMODULE)]
         return tuple(b"%b/%b/" % (checkout, path) for path in paths)
 
