@@ -31,10 +31,7 @@ class DirectoryFiles:
         self._faults: dict[bytes, str] = {}
         self._list()
         if not self._sizes_bytes and not self._faults:
-            raise UsageError(
-                f"{shown(os.fsencode(directory))} has no files; names that begin with a dot do "
-                "not count. Nothing was changed"
-            )
+            raise self._no_files("names that begin with a dot")
         self._ignored = ignored_names(directory, [*self._sizes_bytes, *self._faults])
 
     def items(self, target: TargetCluster) -> Iterator[Item]:
@@ -56,6 +53,8 @@ class DirectoryFiles:
             sorted(self._private & new - left_out),
             target.value_limit_bytes(),
         )
+        if not names:
+            raise self._no_files("new files that git ignores")
         for name in names:
             value = (self._directory / os.fsdecode(name)).read_bytes()
             yield Item(key=self._prefix + name, value=value, revision=0)
@@ -156,6 +155,13 @@ class DirectoryFiles:
                 "`chmod o+rX` on the file and its directories"
             )
         raise UsageError(text) if faulty else Refused(text)
+
+    def _no_files(self, left_out: str) -> UsageError:
+        """Return the refusal that keeps --delete from emptying the prefix."""
+        return UsageError(
+            f"{shown(os.fsencode(self._directory))} has no files; {left_out} do not count. "
+            "Nothing was changed"
+        )
 
     def _shown(self, name: bytes) -> str:
         return shown(os.fsencode(self._directory / os.fsdecode(name)))

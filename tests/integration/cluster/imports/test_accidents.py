@@ -170,6 +170,15 @@ def test_a_clone_without_its_submodule_deletes_none_of_its_keys(run, client):
     assert "submodule that is not checked out: 'sub/b'." in err
 
 
+def test_a_directory_with_only_ignored_files_deletes_nothing(run, client):
+    shell("git init -q; echo '*~' > .gitignore")
+    write({"a": b"1", "a~": b"1"})
+    run(PUSH)
+    Path("site/a").unlink()
+    code, _, err = run(PUSH)
+    assert (code, "site has no files" in err, values(client)) == (2, True, {b"site/a": b"1"})
+
+
 def test_a_checkout_needs_an_answer_from_git(run, client, monkeypatch):
     write({"a": b"1", ".git": b"gitdir: /nowhere"})
     assert "so nothing was changed. git says: fatal: not a git repository" in run(PUSH)[2]
