@@ -25,6 +25,11 @@ LOST_QUORUM = (
     "of {0}. Nothing was changed. If you can, start the old SD cards. Otherwise keep them off, run "
     "`make boards-recover raftpi_lost={0}`, and then repeat this restore"
 )
+RECOVERED_SINCE = (
+    "The keys were already taken from this backup, and that cluster was recovered or replaced "
+    "since. Nothing was changed. To finish with its present keys, run `make boards`. If you then "
+    "repeat this restore, it replaces all keys"
+)
 ENDED_STOPS = (
     "WARNING: the raftpi on the first board is too old to keep what has happened since the backup. "
     "Later stops of services and jobs have ended, and a job can run once more."
@@ -92,6 +97,23 @@ def restored_hosts(notes: Mapping[str, str], checksum: str, hostvars: Table) -> 
     if newest not in noted_clusters(notes, checksum):
         return []
     return [host for host, found in held.items() if found["cluster_id"] == newest]
+
+
+def recovered_since_error(notes: Mapping[str, str], checksum: str, hostvars: Table) -> str:
+    """Return why a restore of this backup may neither continue nor start anew, or "".
+
+    That is so if the newest cluster was made from the backup's cluster, but no note names it. It
+    may hold newer writes, as after a recovery by hand. For `hostvars`, see `restored_hosts`.
+    """
+    held = _held(notes, hostvars)
+    if not held:
+        return ""
+    newest = max(held.values(), key=itemgetter("last_index"))
+    if any(note.partition(" ")[2] == newest["cluster_id"] for note in notes.values()):
+        return ""
+    # A board with 0.11.0 does not name the earlier clusters.
+    earlier = set(newest.get("replaced_clusters", ()))
+    return RECOVERED_SINCE if earlier.intersection(noted_clusters(notes, checksum)) else ""
 
 
 def lost_quorum_error(restored: Collection[str], hosts: Collection[str], hostvars: Table) -> str:

@@ -245,6 +245,7 @@ def _document(survey: Survey, statuses: Sequence[NodeStatus]) -> dict[str, objec
                 "path": held.path,
                 "node": held.identity.name,
                 "cluster_id": f"{held.identity.cluster_id:016x}",
+                "replaced_clusters": _replaced_clusters(held),
                 "keys": held.key_count,
                 "last_index": held.last_index,
                 "last_term": held.last_term,
@@ -264,6 +265,13 @@ def _document(survey: Survey, statuses: Sequence[NodeStatus]) -> dict[str, objec
             for status in statuses
         ],
     }
+
+
+def _replaced_clusters(held: HeldState) -> list[str]:
+    """Return the ids of the clusters from which this one was restored or recovered."""
+    if held.configuration is None:
+        return []
+    return [f"{cluster_id:016x}" for cluster_id in held.configuration.replaced_clusters]
 
 
 def _voter_sets(held: HeldState) -> list[dict[str, str]]:

@@ -149,3 +149,18 @@ def test_a_restore_continues_only_with_the_cluster_of_its_backup(notes, clusters
         }
     marks = restore.marks(list(hostvars), hostvars)
     assert restore.restored_hosts(marks, "sum", hostvars) == continuing
+
+
+@pytest.mark.parametrize(
+    ("note", "replaced", "is_refused"),
+    [
+        ("sum 07", ["07"], True),
+        ("sum 08", ["07"], False),
+        ("other 07", ["07"], False),
+        ("sum 07", [], False),
+    ],
+)
+def test_a_cluster_that_was_recovered_without_a_note_is_not_replaced(note, replaced, is_refused):
+    held = [{"cluster_id": "08", "last_index": 2 << 40, "replaced_clusters": replaced}]
+    hostvars = {"h0": {"_raftpi_stored_data": {"stdout": json.dumps({"directories": held})}}}
+    assert bool(restore.recovered_since_error({"h0": note}, "sum", hostvars)) == is_refused

@@ -30,6 +30,15 @@
         raftpi_unread_data_error: "{{ raftpi_members | raftpi_unread_data_error(hostvars, '_raftpi_stored_data', raftpi_lost | raftpi_list) }}"
       run_once: true
 
+    - name: Check that the cluster of this backup was not recovered without a note
+      ansible.builtin.assert:
+        that: raftpi_recovered_since_error == ""
+        fail_msg: "{{ raftpi_recovered_since_error }}"
+        quiet: true
+      vars:
+        raftpi_recovered_since_error: "{{ raftpi_marks | raftpi_recovered_since_error(raftpi_backup_checksum, hostvars) }}"
+      run_once: true
+
     - name: Determine which boards have the keys of this backup
       ansible.builtin.set_fact:
         raftpi_restored_hosts: "{{ raftpi_marks | raftpi_restored_hosts(raftpi_backup_checksum, hostvars) }}"
