@@ -34,6 +34,7 @@ function drawRows(parent) {
   drawn.set(parent, rows);
 }
 
+/** Disable a row for a moment. Its buttons must not have `aria-disabled="false"`, which overrides this. */
 function markAsMoved(row) {
   const end = () => {
     moved.delete(row);

@@ -55,3 +55,19 @@ def test_a_tap_on_a_row_that_has_just_moved_opens_nothing_and_says_so(editor, cl
     expect(editor.dialog).to_be_hidden()
     editor.button("a2").tap()
     expect(editor.dialog.get_by_role("heading").first).to_have_text("a2")
+
+
+def test_a_button_that_ignores_a_press_is_disabled_with_its_row(editor, client):
+    editor.filter.fill("a2")
+    editor.open_changes()
+    expect(editor.change("a2")).to_be_visible()
+    editor.page.clock.install()
+    editor.page.clock.pause_at(time.time() + 1)
+    client.delete("a2")
+    button = editor.change("a2").get_by_role("button", name="Put back")
+    while not button.count():
+        editor.page.clock.run_for(20)
+    assert button.is_disabled()
+    editor.page.clock.resume()
+    button.tap()
+    editor.expect_result("committed", "Saved")

@@ -1,5 +1,6 @@
 // Buttons that answer a question. They take no press that was meant for something else.
 import { html, redraw } from '../gateway.js';
+import { nothing } from '../vendor/lit-html.js';
 
 // Longer than the pause in a double click, and about as long as it takes to read a short question.
 const QUIET_MS = 700;
@@ -74,6 +75,6 @@ export function answerButton(label, action, className = '') {
   const onClick = (event) => {
     if (!isClickEarly()) action(event);
   };
-  return html`<button type="button" class=${className} aria-disabled=${areAnswersDelayed()}
+  return html`<button type="button" class=${className} aria-disabled=${areAnswersDelayed() || nothing}
     @click=${onClick}>${label}</button>`;
 }

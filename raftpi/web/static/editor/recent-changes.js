@@ -3,6 +3,7 @@
 import { formatCount, html, isSearching, state, whyNotCurrent } from '../gateway.js';
 import { RowsElement } from '../rows.js';
 import { excerptView, nameView } from '../values.js';
+import { nothing } from '../vendor/lit-html.js';
 import { describeChange, mayPutBack, putBack } from './history.js';
 
 /**
@@ -31,7 +32,7 @@ function rowView(row, isBack) {
     row.wasPressed = true;
     if (!isBack) putBack(key, { key, name });
   };
-  const button = html`<button aria-disabled=${isBack} @click=${onClick}>${isBack ? '✓ Is back' : 'Put back'}</button>`;
+  const button = html`<button aria-disabled=${isBack || nothing} @click=${onClick}>${isBack ? '✓ Is back' : 'Put back'}</button>`;
   return html`<li><div><b>${nameView(name)}</b>
     <p>${before === null ? '' : html`<del>${excerptView(before, texts)}</del>`}
       ${after === null ? '' : html`<span>${excerptView(after, texts)}</span>`}</p>
