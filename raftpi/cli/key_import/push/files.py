@@ -62,7 +62,7 @@ class DirectoryFiles:
     def deletable(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return the keys, except those whose files are left out or were not checked out.
 
-        Raises Refused if git cannot answer.
+        Raises Refused if git cannot answer, and UsageError if it ignores all files.
         """
         names = [key.removeprefix(self._prefix) for key in keys]
         names = [name for name in names if not name.startswith(b".") and b"/." not in name]
@@ -73,7 +73,11 @@ class DirectoryFiles:
                 f"{named_keys(sorted(missing), NAMED_COUNT)}. Run `git submodule update --init`"
             )
         spared = missing | ignored_names(self._directory, paths)
-        return [self._prefix + name for name in names if name not in spared]
+        deleted = [self._prefix + name for name in names if name not in spared]
+        # A change of branch leaves the ignored files behind, such as a secret.
+        if deleted and self._sizes_bytes.keys() <= self._ignored:
+            raise self._no_files("files that git ignores")
+        return deleted
 
     def _list(self) -> None:
         umask = os.umask(0o077)

@@ -179,6 +179,17 @@ def test_a_directory_with_only_ignored_files_deletes_nothing(run, client):
     assert (code, "site has no files" in err, values(client)) == (2, True, {b"site/a": b"1"})
 
 
+def test_an_ignored_file_with_a_key_lets_no_other_key_be_deleted(run, client):
+    shell("git init -q; echo secret > .gitignore")
+    client.put("site/secret", "1")
+    write({"a": b"1", "secret": b"1"})
+    run(PUSH)
+    Path("site/a").unlink()
+    code, _, err = run(PUSH)
+    assert (code, "site has no files" in err) == (2, True)
+    assert values(client) == {b"site/a": b"1", b"site/secret": b"1"}
+
+
 def test_a_checkout_needs_an_answer_from_git(run, client, monkeypatch):
     write({"a": b"1", ".git": b"gitdir: /nowhere"})
     assert "so nothing was changed. git says: fatal: not a git repository" in run(PUSH)[2]
