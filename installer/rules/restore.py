@@ -27,8 +27,8 @@ LOST_QUORUM = (
 )
 RECOVERED_SINCE = (
     "The keys were already taken from this backup, and that cluster was recovered or replaced "
-    "since. Nothing was changed. To finish with its present keys, run `make boards`. If you then "
-    "repeat this restore, it replaces all keys"
+    "since. Nothing was changed. To finish with its present keys, run `make boards-recover` and "
+    "then `make boards`. If you repeat this restore afterwards, it replaces all keys"
 )
 ENDED_STOPS = (
     "WARNING: the raftpi on the first board is too old to keep what has happened since the backup. "

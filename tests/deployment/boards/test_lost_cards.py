@@ -17,6 +17,7 @@ from tests.deployment.boards.one_board import BROKER_TASKS, EXAMPLE, MOVE_LIMIT_
 from tests.deployment.boards.repair_steps import assert_names, edit_inventory, inventory_of
 from tests.deployment.boards.second_week import COMMIT, RAFTPI, from_page
 from tests.deployment.boards.services import DAEMON
+from tests.deployment.boards.test_interruptions import ENDS_WHEN_PREPARED
 from tests.deployment.boards.test_removal import TOKENS, group_of, token_works, wait_for_access
 from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
@@ -242,6 +243,24 @@ def test_a_restore_that_installs_nothing_begins_anew_and_then_continues(househol
     printed = laptop.run(RESTORE_OTHER)
     assert (CONTINUES in printed, "Step 2 of 5" in printed) == (True, False)
     assert on_first("get", "other").strip() == "newer"
+    assert_is_complete(laptop)
+
+
+def test_a_repeated_restore_spares_the_writes_of_an_interrupted_recovery(household):
+    laptop, first, others = household.laptop, BOARDS[0], BOARDS[1:]
+    interrupt(laptop, RESTORE_OTHER, "has the data")
+    first.run("raftpi", "put", "other", "recovered")
+    for board in BOARDS:
+        board.run("systemctl", "stop", DAEMON)
+    for board in others:
+        board.run("find", "/var/lib/raftpi", "-mindepth", "1", "-delete")
+    lost = [board.name for board in others]
+    first.run("python3", "-c", ENDS_WHEN_PREPARED, "recover", "--new-cluster", "--lost", *lost)
+    assert_names(laptop.run(RESTORE_OTHER, fails=True), "raftpi recover --new-cluster")
+    first.run("raftpi", "recover", "--new-cluster")
+    assert_names(laptop.run(RESTORE_OTHER, fails=True), "was recovered", "make boards-recover")
+    laptop.run("make boards-recover\nmake boards")
+    assert on_first("get", "other").strip() == "recovered"
     assert_is_complete(laptop)
 
 

@@ -43,6 +43,20 @@
       ansible.builtin.set_fact:
         raftpi_restored_hosts: "{{ raftpi_marks | raftpi_restored_hosts(raftpi_backup_checksum, hostvars) }}"
 
+    # Its data cannot be read, but may be the only copy of the newer writes.
+    - name: Look for the new cluster of an interrupted recovery
+      ansible.builtin.stat:
+        path: "{{ raftpi_data_directory }}/identity.new-cluster"
+      register: _raftpi_prepared
+
+    - name: Check that no interrupted recovery is replaced
+      ansible.builtin.assert:
+        that: raftpi_restored_hosts != [] or not _raftpi_prepared.stat.exists
+        fail_msg: >-
+          The keys were already taken from this backup, and {{ inventory_hostname }} has an unfinished new cluster, which may
+          hold newer writes. Nothing was changed. Run `sudo raftpi recover --new-cluster` there, and then repeat this restore
+        quiet: true
+
     - name: Check that these boards are a quorum
       ansible.builtin.assert:
         that: raftpi_lost_quorum_error == ""
