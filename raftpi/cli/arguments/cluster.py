@@ -118,8 +118,8 @@ def add_discover(commands: Commands) -> None:
 
 
 UPGRADE = """\
-After a rolling upgrade, the cluster uses new features only when you allow it,
-because older releases cannot read them. Afterwards no rollback is possible."""
+A cluster reaches feature level 3 by itself. It uses a later level only when you
+allow it, because you then cannot go back to a release without that level."""
 
 
 def add_upgrade(commands: Commands) -> None:

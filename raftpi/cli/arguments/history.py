@@ -5,7 +5,7 @@ from raftpi.cli.parser import Commands, Parser, command, whole
 HISTORY = """\
 Print the last changes of a key, the oldest first: when, by whom, and from
 which value to which. The cluster keeps up to 10 changes of each key that has
-no TTL. Of a long value, the changed lines are shown; --json has it whole.
+no TTL. Of a long value, the changed lines are shown; --json prints it all.
 
 Times are local. A ? marks a time from a clock that no time server had corrected
 for nine hours.
@@ -23,7 +23,7 @@ records, below one-board/, raftpi/devices/ or raftpi/imports/.
 A revert is a change too, so a second `raftpi revert KEY` undoes the first."""
 FORGET = """\
 Delete the history of a key, with its old values. The present value stays, and
-the history says who has run this command. It needs an admin key.
+the history says who ran this command. It needs an admin key.
 
 Each running node removes the old values from its disk some seconds later, or
 up to an hour later if calls follow each other. Backups and data that was set
@@ -41,7 +41,7 @@ def _history_command(commands: Commands, name: str, text: str, example: str, wha
 
 
 def add_history(commands: Commands) -> None:
-    text = "print who has changed a key, when, and from which value"
+    text = "print who changed a key, when, and from which value"
     example = "raftpi history heating\n  raftpi history --prefix room/"
     history = _history_command(commands, "history", text, example, "print the changes of all keys")
     history.description = HISTORY

@@ -118,4 +118,4 @@ def _first_unapplied(outcome: Outcome, history: PrefixHistory) -> int:
 
 def _print_revert(what: str, command: str | None) -> None:
     if command:
-        print_line(f"to undo {what}, while the history has them: {command}")
+        print_line(f"to undo {what}, while the history keeps them: {command}")

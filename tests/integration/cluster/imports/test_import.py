@@ -143,7 +143,7 @@ def test_the_printed_command_undoes_the_import(run, client, prefix):
     out = run(f"import site --delete --prefix={shlex.quote(prefix)}")[1]
     counts, advice = out.splitlines()
     words = advice.removeprefix(
-        "to undo this and later changes, while the history has them: raftpi "
+        "to undo this and later changes, while the history keeps them: raftpi "
     )
     subprocess.run(["bash", "-c", f'"$0" -m raftpi {words}', sys.executable], check=True)
     assert (counts, values(client)) == ("2 keys written, 1 deleted", before)
