@@ -164,7 +164,7 @@ class DirectoryFiles:
         """Return the refusal that keeps --delete from emptying the prefix."""
         return UsageError(
             f"{shown(os.fsencode(self._directory))} has no files; {left_out} do not count. "
-            "Nothing was changed"
+            "Nothing was changed. To delete keys on purpose, use `raftpi delete`"
         )
 
     def _shown(self, name: bytes) -> str:

@@ -54,7 +54,8 @@
         that: raftpi_restored_hosts != [] or not _raftpi_prepared.stat.exists
         fail_msg: >-
           The keys were already taken from this backup, and {{ inventory_hostname }} has an unfinished new cluster, which may
-          hold newer writes. Nothing was changed. Run `sudo raftpi recover --new-cluster` there, and then repeat this restore
+          hold newer writes. Nothing was changed. Run `sudo raftpi recover --new-cluster` there, and then
+          `make boards-recover` and `make boards`
         quiet: true
 
     - name: Check that these boards are a quorum
