@@ -248,7 +248,7 @@ def test_a_restore_that_installs_nothing_begins_anew_and_then_continues(househol
 
 def test_a_repeated_restore_spares_the_writes_of_an_interrupted_recovery(household):
     laptop, first, others = household.laptop, BOARDS[0], BOARDS[1:]
-    interrupt(laptop, RESTORE_OTHER, "has the data")
+    interrupt(laptop, RESTORE, "has the data")
     first.run("raftpi", "put", "other", "recovered")
     for board in BOARDS:
         board.run("systemctl", "stop", DAEMON)
@@ -256,10 +256,11 @@ def test_a_repeated_restore_spares_the_writes_of_an_interrupted_recovery(househo
         board.run("find", "/var/lib/raftpi", "-mindepth", "1", "-delete")
     lost = [board.name for board in others]
     first.run("python3", "-c", ENDS_WHEN_PREPARED, "recover", "--new-cluster", "--lost", *lost)
-    assert_names(laptop.run(RESTORE_OTHER, fails=True), "raftpi recover --new-cluster")
+    assert_names(laptop.run(RESTORE, fails=True), "raftpi recover --new-cluster")
     first.run("raftpi", "recover", "--new-cluster")
-    assert_names(laptop.run(RESTORE_OTHER, fails=True), "was recovered", "make boards-recover")
-    laptop.run("make boards-recover\nmake boards")
+    assert_names(laptop.run(RESTORE, fails=True), "was recovered", "make boards-recover")
+    laptop.run("make boards-recover")
+    laptop.run("make boards")
     assert on_first("get", "other").strip() == "recovered"
     assert_is_complete(laptop)
 
