@@ -154,7 +154,7 @@ CAUGHT: dict[str, str] = {
     "state_without_read": "seed 0",
     "still_told_to_campaign": "tests/unit/raft/test_leadership_transfer.py::test_after_an_aborted_transfer_another_one_can_start",
     "stranger_confirms": "tests/unit/raft/test_read_index.py::test_the_request_of_a_replica_that_is_no_member_needs_a_round",
-    "successor_elected_ahead": "tests/correctness/scenarios/test_transfer_during_replacement.py::test_the_successor_holds_all_that_was_committed[1-1000]",
+    "successor_elected_ahead": "tests/correctness/scenarios/test_transfer_during_replacement.py::test_the_successor_holds_all_that_was_committed[3-1000]",
     "suffix_dropped": "tests/unit/raft/test_snapshots.py::test_a_snapshot_keeps_the_entries_after_it_if_the_log_matches",
     "sync_error_ignored": "seed 17",
     "sync_retried": "seed 17",
