@@ -78,6 +78,16 @@ def serves_reads(space: StateSpace) -> ClusterState:
     return space.limited(space.without_messages_to(3, cluster))
 
 
+def lease_from_one(space: StateSpace) -> ClusterState:
+    """Return `elected` half a timeout later, after a heartbeat that only pi2 has received.
+
+    So pi3 is free to vote during the lease, which relies on pi2 alone.
+    """
+    cluster = _apply(space, space.unlimited(elected(space)), ALL_REPLICAS, TIME_PASSES)
+    cluster = _apply(space, cluster, 0, ("heartbeat",))
+    return space.limited(deliver_all(space, space.without_messages_to(3, cluster)))
+
+
 def learning(space: StateSpace) -> ClusterState:
     """Return `elected` after pi1 has started to replace pi3 by pi4, which is a learner."""
     cluster = space.unlimited(elected(space))
@@ -505,7 +515,7 @@ SCENARIOS: dict[str, Scenario] = {
     ),
     "lease-long-timeout": Scenario(
         description="a leader reads by its lease while the shortest timeout of Wi-Fi replaces it",
-        start=elected,
+        start=lease_from_one,
         setting=Setting(
             interventions=ELECTION | {"read": 1, "repeat requests": 1},
             lost=(RequestReadIndex,),
