@@ -22,19 +22,26 @@ SEARCH_METHODS = ("copy", "key")
 BOARD_MESSAGES = ("Hello", "MemberReport", "LinkProbe")
 MISSING_IN_DEQUE = ("appendleft", "extendleft", "rotate", "maxlen")
 TYPE_NAME = re.compile(r"_?[A-Z]\w*[a-z]\w*")
-PRIVATE_CONSTANT = re.compile(r"_[A-Z][A-Z0-9_]*")
+CONSTANT = re.compile(r"_?[A-Z][A-Z0-9_]*")
 ITERATING_FUNCTIONS = ("list", "tuple", "len", "sorted", "enumerate", "zip", "iter", "reversed")
 
 
-def lower(tree: ast.Module, *, enums: Collection[str], drop_search_methods: bool) -> set[str]:
+def lower(
+    tree: ast.Module,
+    *,
+    enums: Collection[str],
+    drop_search_methods: bool,
+    unshared: Collection[str] = (),
+) -> set[str]:
     """Change the tree in place, and return the global names that it no longer defines.
 
-    `enums` has the names of the enums of all modules. Raises Unsupported.
+    `enums` has the names of the enums of all modules. The names in `unshared` count as private.
+    Raises Unsupported.
     """
     used_before = _used_names(tree)
     lowering = _Lowering(enums, drop_search_methods)
     lowering.visit(tree)
-    constants = _InlineConstants()
+    constants = _InlineConstants(unshared)
     constants.visit(tree)
     used = _used_names(tree)
     for node in ast.walk(tree):
@@ -74,8 +81,9 @@ class _InlineConstants(_Transformer):
     Every name takes heap, and MicroPython's table of names grows in steps of up to 9 KB.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, unshared: Collection[str]) -> None:
         self.values: dict[str, ast.Constant] = {}
+        self._unshared = unshared
 
     def visit_Module(self, node: ast.Module) -> ast.AST:
         bound = [
@@ -87,7 +95,8 @@ class _InlineConstants(_Transformer):
         for one in list(node.body):
             match one:
                 case ast.Assign([ast.Name(name)], ast.Constant() as value):
-                    if PRIVATE_CONSTANT.fullmatch(name) and bound.count(name) == 1:
+                    is_private = name.startswith("_") or name in self._unshared
+                    if is_private and CONSTANT.fullmatch(name) and bound.count(name) == 1:
                         self.values[name] = value
                         node.body.remove(one)
         return self.generic_visit(node)

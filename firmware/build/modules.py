@@ -1,6 +1,8 @@
 """Finds the modules that a device needs, and lowers them."""
 
 import ast
+import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -40,10 +42,13 @@ def lowered_modules(root: Path, entry_packages: tuple[str, ...]) -> list[Module]
 
     trees = {}
     enums: set[str] = set()
+    module_counts: Counter[str] = Counter()
     for name, path in paths.items():
         with _errors_in(path):
             trees[name] = ast.parse((root / path).read_bytes())
             enums |= enums_in(trees[name])
+            module_counts.update(set(re.findall(r"\w+", ast.unparse(trees[name]))))
+    unshared = {word for word, count in module_counts.items() if count == 1}
 
     removed: dict[str, set[str]] = {}
     wanted = sorted(name for name in paths if name.startswith(entry_packages))
@@ -52,7 +57,13 @@ def lowered_modules(root: Path, entry_packages: tuple[str, ...]) -> list[Module]
         if name not in removed:
             with _errors_in(paths[name]):
                 is_algorithm = name.startswith(ALGORITHM)
-                removed[name] = lower(trees[name], enums=enums, drop_search_methods=is_algorithm)
+                removed[name] = lower(
+                    trees[name],
+                    enums=enums,
+                    drop_search_methods=is_algorithm,
+                    # An owner's app.py may import from the other modules.
+                    unshared=unshared if is_algorithm else (),
+                )
                 wanted += _imported_modules(trees[name], paths)
             package = name.rpartition(".")[0]
             if package in paths:

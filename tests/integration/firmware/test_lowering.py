@@ -216,6 +216,14 @@ def test_a_traceback_names_the_line_of_the_source(micropython, tmp_path):
     assert f'"failing.py", line {len(source.splitlines())},' in result.stderr
 
 
+def test_a_constant_that_no_other_module_names_counts_as_private():
+    tree = ast.parse("A = 1\nB = 2\nc = 3\nfound = (A, B, c)")
+    assert lower(tree, enums=(), drop_search_methods=False, unshared={"A", "c"}) == {"A"}
+    names = {}
+    exec(ast.unparse(tree), names)
+    assert names["found"] == (1, 2, 3)
+
+
 def test_only_a_private_constant_that_is_bound_once_loses_its_name():
     tree = ast.parse("_A = 1\n_B = 2\n_B += 1\n_C = 4\nD = 5\nf = lambda _C: (_A, _B, _C, D)")
     assert lower(tree, enums=(), drop_search_methods=False) == {"_A"}
