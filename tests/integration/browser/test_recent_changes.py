@@ -161,7 +161,7 @@ def test_a_forgotten_value_leaves_the_field_but_typed_text_stays(
     expect(editor.earlier).to_contain_text("hunter2")
     expect(editor.field).to_have_value(typed or "hunter2")
     client.forget("wifi/password")
-    expect(editor.dialog).to_contain_text("Older values were erased")
+    expect(editor.earlier).to_have_count(0)
     assert editor.field.input_value() == (typed or present or "")
 
 
