@@ -224,13 +224,17 @@ def visible(text):
 
 
 def visible_pattern(text):
-    return re.compile(f"^[␣↵]*{re.escape(visible(text.strip()))}[␣↵]*$" if text.strip() else "")
+    middle = re.escape(visible(text.strip())) if text.strip() else "(empty)?"
+    return re.compile(f"^[␣↵\\s]*{middle}[␣↵\\s]*$")
 
 
 @pytest.mark.parametrize("seed", soak_except([1], range(1, 13)))
 def test_no_value_is_lost_and_each_result_is_true(open_editor, client, seed):
     trial = Trial(open_editor(), client, seed)
-    for _ in range(STEP_COUNT):
+    for count in range(4 * STEP_COUNT):
+        # Outages can prevent all writes of the first steps.
+        if count >= STEP_COUNT and trial.write_count:
+            break
         trial.step()
     if trial.page.evaluate(SHOWN)["state"] != "closed":
         trial.page.locator("raft-editor").evaluate("editor => editor.edit.send('close')")

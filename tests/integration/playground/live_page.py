@@ -32,7 +32,7 @@ class LivePage:
 
     def __init__(self, page: Page) -> None:
         self.page = page
-        self.hash = page.get_by_role("region", name="This run").locator("code")
+        self.hash = page.locator('[aria-label="This run"] code')  # a lesson hides it
         self.sentence = page.get_by_role("heading", level=1)
         self.caption = page.locator(".caption")
         self.menu = page.get_by_role("dialog")
