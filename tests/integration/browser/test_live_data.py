@@ -77,6 +77,7 @@ def test_the_sensor_removes_its_key(
 
 
 @pytest.mark.soak
+@pytest.mark.alone
 def test_thousands_of_keys_do_not_slow_the_page(
     open_dashboard: OpenDashboard, client: Client
 ) -> None:
