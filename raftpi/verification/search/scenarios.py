@@ -78,7 +78,7 @@ def serves_reads(space: StateSpace) -> ClusterState:
     return space.limited(space.without_messages_to(3, cluster))
 
 
-def lease_from_one(space: StateSpace) -> ClusterState:
+def lease_relies_on_pi2(space: StateSpace) -> ClusterState:
     """Return `elected` half a timeout later, after a heartbeat that only pi2 has received.
 
     So pi3 is free to vote during the lease, which relies on pi2 alone.
@@ -515,7 +515,7 @@ SCENARIOS: dict[str, Scenario] = {
     ),
     "lease-long-timeout": Scenario(
         description="a leader reads by its lease while the shortest timeout of Wi-Fi replaces it",
-        start=lease_from_one,
+        start=lease_relies_on_pi2,
         setting=Setting(
             interventions=ELECTION | {"read": 1, "repeat requests": 1},
             lost=(RequestReadIndex,),

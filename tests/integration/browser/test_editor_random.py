@@ -16,6 +16,8 @@ pytestmark = pytest.mark.slow
 
 KEY = "random"
 STEP_COUNT = 70
+# Outages can prevent all writes of those steps. Then a trial goes on until its first write.
+MAX_STEP_COUNT = 280
 KEYS = ("Enter", "Enter", "Control+Enter", "Tab", "Shift+Tab", "Space", "Escape")
 # Notes each press of a button, with what the dialog has shown at that moment. Keys that
 # come after the dialog has closed are dropped, because they would open it again.
@@ -231,8 +233,7 @@ def visible_pattern(text):
 @pytest.mark.parametrize("seed", soak_except([1], range(1, 13)))
 def test_no_value_is_lost_and_each_result_is_true(open_editor, client, seed):
     trial = Trial(open_editor(), client, seed)
-    for count in range(4 * STEP_COUNT):
-        # Outages can prevent all writes of the first steps.
+    for count in range(MAX_STEP_COUNT):
         if count >= STEP_COUNT and trial.write_count:
             break
         trial.step()
