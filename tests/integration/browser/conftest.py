@@ -46,7 +46,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     with pytest.MonkeyPatch.context() as patch:
         # Otherwise two workers of pytest-xdist may choose port 8001, and test the same gateway.
         patch.setattr(processes, "HTTP_BASE", base_port + 300)
-        cluster = LocalCluster.create(directory, base_port=base_port, chaos=True, web=True)
+        # With `wired`, the browsers of other workers delay heartbeats enough for an election.
+        cluster = LocalCluster.create(
+            directory, base_port=base_port, chaos=True, timing="wifi", web=True
+        )
     try:
         cluster.start()
         start_gateways(cluster)

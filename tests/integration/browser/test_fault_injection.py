@@ -26,7 +26,8 @@ def test_the_leader_is_killed_and_another_node_leads(open_dashboard: OpenDashboa
     dashboard = open_dashboard()
     dashboard.expect_healthy()
     leader = dashboard.expect_leader()
-    dashboard.choose("kill-leader", seconds=4)
+    # The test must look at the page within this time, also on a busy computer.
+    dashboard.choose("kill-leader", seconds=15)
     dashboard.page.get_by_role("checkbox", name="Restart killed nodes").uncheck()
     dashboard.start_drill()
     expect(dashboard.drill).to_contain_text("Killed nodes stay down until the time is over.")
@@ -108,6 +109,8 @@ def test_a_drill_can_be_started_and_ended_with_the_keyboard(open_dashboard: Open
     press = dashboard.page.keyboard.press
     dashboard.tab_to("radio", drill_title("kill-leader"))
     press("ArrowRight")
+    dashboard.tab_to("spinbutton", "seconds")
+    dashboard.page.keyboard.type("60")  # so that the drill does not end by itself
     dashboard.tab_to("button", "Inject fault")
     press("Enter")
     expect(dashboard.drill).to_have_attribute("data-phase", "fault")

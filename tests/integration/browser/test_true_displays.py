@@ -95,6 +95,7 @@ def test_the_refusal_of_a_drill_goes_with_its_reason(open_dashboard, cluster):
     dashboard = open_dashboard()
     dashboard.expect_healthy()
     page, alert = dashboard.page, dashboard.page.locator("raft-drills [role=alert]")
+    dashboard.visit.ignore("409")
     posts = []
     page.on("request", lambda request: request.method == "POST" and posts.append(request))
     page.route(
@@ -110,7 +111,6 @@ def test_the_refusal_of_a_drill_goes_with_its_reason(open_dashboard, cluster):
         expect(alert).to_be_empty()
     finally:
         cluster.start()
-    dashboard.visit.ignore("409")
 
 
 def test_the_colour_scheme_outlasts_a_reload(chromium, url):
