@@ -132,7 +132,7 @@ def test_only_the_tasks_of_the_owner_run_without_isolation(ansible, tmp_path):
     assert (code, "my own datetime.py" in printed, "Linux" in printed) == (0, False, True), printed
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.parametrize("tasks", ["check/card_ids", "survey/read_card"])
 def test_a_card_that_cannot_be_read_ends_the_play(ansible, tmp_path, tasks):
     shell = tmp_path / "sh"

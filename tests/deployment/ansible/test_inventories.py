@@ -74,6 +74,7 @@ def test_a_playbook_fails_with_the_cause(
     assert cause in printed
 
 
+@pytest.mark.soak
 def test_single_values_and_similar_names_are_understood(ansible: Run, tmp_path: Path) -> None:
     path = tmp_path / "inventory.yml"
     path.write_text(TEXT.replace("[anna]", "anna\n    raftpi_dsn: 10.0.0.9"))
@@ -82,6 +83,7 @@ def test_single_values_and_similar_names_are_understood(ansible: Run, tmp_path: 
     assert "WARNING: raftpi has no variable raftpi_dsn; did you mean raftpi_dns?" in printed
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("is_strict", [False, True])
 def test_people_without_an_account_are_reported(ansible, tmp_path, is_strict):
     given = {"raftpi_people": "root, no-such-user", "raftpi_strict": is_strict}

@@ -73,6 +73,7 @@ def token_of(laptop: Laptop) -> str:
     return (laptop.home / ".config/raftpi/token").read_text().strip()
 
 
+@pytest.mark.soak
 def test_two_commands_lead_to_a_failover_on_the_screen(
     bench: Bench, household: Household, laptop: Laptop
 ) -> None:

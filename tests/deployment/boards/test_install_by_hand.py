@@ -24,7 +24,7 @@ from tests.project.docs.blocks import blocks
 from tests.support.waiting import wait_until
 from tests.unit.strip.pipe_strip import PipeStrip
 
-pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.slow]
+pytestmark = [pytest.mark.root, pytest.mark.boards, pytest.mark.soak]
 
 # It takes the place of the page's broker, which needs the internet.
 HEATER = "[Service]\nExecStart=sleep infinity\n"

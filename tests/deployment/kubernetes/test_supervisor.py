@@ -269,6 +269,7 @@ def test_repairs_run_while_the_daemon_is_stopped(pods):
     assert keys(pods) == [b"a"]
 
 
+@pytest.mark.soak
 def test_a_daemon_that_hangs_is_replaced_and_the_gateway_knows_its_names(pods):
     pods.environment |= {
         "RAFTPI_WEB_HOSTS": "kv.example.org",

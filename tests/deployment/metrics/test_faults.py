@@ -41,7 +41,7 @@ def test_each_alert_and_each_panel_has_an_expected_value():
     assert [panel["title"] for panel in grafana.DASHBOARD["panels"]] == list(expected.PANELS)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_power_cut_with_a_prometheus_that_waits_less(tmp_path):
     run_faults(tmp_path, "power_cut_of_all", "all_boards_off", speedup=15)
 

@@ -95,6 +95,7 @@ def test_values_are_shown_and_saved_exactly(open_editor, client):
         editor.press("Close")
 
 
+@pytest.mark.soak
 def test_spaces_at_the_ends_of_a_key_are_shown_and_never_added(open_editor, client):
     client.put("home/temp", "20")
     client.put(" a b  ", "1")
@@ -127,6 +128,7 @@ def test_a_save_keeps_the_ttl(open_editor, client):
     assert (client.get("guest").value, client.ttl("guest").lease) == (b"2", before.lease)
 
 
+@pytest.mark.soak
 def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     client.put("taken", "1")
     dashboard = open_dashboard()
@@ -161,6 +163,7 @@ def test_a_key_is_added_and_deleted_with_the_keyboard(open_dashboard, client):
     dashboard.visit.ignore("404")  # the key is read before it is written, and after its deletion
 
 
+@pytest.mark.soak
 def test_the_filter_finds_and_follows_keys_that_were_not_loaded(open_editor, client):
     for number in range(ROW_COUNT + 10):
         client.put(f"many/{number:03}", "v")
@@ -228,6 +231,7 @@ def test_the_leader_is_killed_during_a_save(open_editor, client, cluster):
         cluster.start()
 
 
+@pytest.mark.soak
 def test_a_save_does_not_overwrite_the_same_revision_in_another_cluster(open_editor, client):
     """After `cluster clean`, or a restore, revisions begin again."""
     client.put("mode", "of the new cluster")
@@ -246,6 +250,7 @@ def test_a_save_does_not_overwrite_the_same_revision_in_another_cluster(open_edi
     assert client.get("mode").value == b"off"
 
 
+@pytest.mark.soak
 def test_the_editor_shows_the_whole_of_a_long_name(open_editor, client):
     client.put("x" * 100 + "/end", "v")
     editor = open_editor()
@@ -253,6 +258,7 @@ def test_the_editor_shows_the_whole_of_a_long_name(open_editor, client):
     expect(editor.dialog.get_by_role("heading")).to_have_text("x" * 100 + "/end")
 
 
+@pytest.mark.soak
 def test_other_keys_follow_when_the_loaded_ones_are_deleted(open_editor, client):
     for number in range(ROW_COUNT):
         client.put(f"many/{number:03}", "v")

@@ -55,6 +55,7 @@ def test_a_user_sees_who_has_changed_a_set_point_and_puts_it_back(site, logged_i
     expect(carla.earlier.get_by_role("button")).to_contain_text(["30", "21"])
 
 
+@pytest.mark.soak
 def test_the_keyboard_alone_brings_back_a_value_and_a_deleted_key(site, logged_in):
     for value in ("eco\n", "off"):
         site.client.put("home/mode", value)
@@ -87,6 +88,7 @@ def test_undo_overwrites_nothing(open_editor, client):
     assert client.get("undone").value == b"theirs"
 
 
+@pytest.mark.soak
 def test_a_key_with_a_ttl_or_without_the_right_has_no_history(site, logged_in):
     for value in "12":
         site.client.put("outside", value)
@@ -127,6 +129,7 @@ def test_nothing_puts_back_a_record(open_editor, client, prefix):
     expect(editor.changes.get_by_role("button")).to_have_count(0)
 
 
+@pytest.mark.soak
 def test_an_unknown_undo_stays_unknown_when_the_next_try_fails(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()
@@ -145,6 +148,7 @@ def test_an_unknown_undo_stays_unknown_when_the_next_try_fails(open_editor, clie
     editor.expect_result("committed", "Saved")
 
 
+@pytest.mark.soak
 def test_the_history_comes_after_an_outage(open_editor, client):
     for value in ("eco", "off"):
         client.put("outage", value)
@@ -156,6 +160,7 @@ def test_the_history_comes_after_an_outage(open_editor, client):
     expect(editor.earlier).to_contain_text("eco")
 
 
+@pytest.mark.soak
 def test_a_slow_history_of_a_busy_key_is_shown_and_read_once_at_a_time(open_editor, client):
     for value in ("first", "second"):
         client.put("busy", value)
@@ -181,6 +186,7 @@ def test_a_slow_history_of_a_busy_key_is_shown_and_read_once_at_a_time(open_edit
     editor.page.unroute_all(behavior="ignoreErrors")
 
 
+@pytest.mark.soak
 def test_a_forget_is_named_only_while_it_is_the_reason_for_missing_values(open_editor, client):
     for value in ("secret", "0"):
         client.put("wifi/password", value)
@@ -199,6 +205,7 @@ def test_a_forget_is_named_only_while_it_is_the_reason_for_missing_values(open_e
     expect(editor.dialog).to_contain_text("Older changes are not known.")
 
 
+@pytest.mark.soak
 def test_an_earlier_value_replaces_typed_text_only_after_a_question(open_editor, client):
     for value in ("20", "21", "22"):
         client.put("typed", value)
@@ -218,6 +225,7 @@ def test_an_earlier_value_replaces_typed_text_only_after_a_question(open_editor,
     assert client.get("typed").value == b"20"
 
 
+@pytest.mark.soak
 def test_a_new_key_outside_the_users_prefixes_is_refused_with_them(site, logged_in):
     editor, _ = logged_in("anna")
     name = editor.dialog.get_by_role("textbox", name="Key")
@@ -234,6 +242,7 @@ def test_a_new_key_outside_the_users_prefixes_is_refused_with_them(site, logged_
     assert site.client.get("home/x").value == b"1"
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("press", ["click", "key"])
 def test_a_double_press_on_an_earlier_value_saves_nothing(open_editor, client, press):
     lines = "".join(f"line {number}\n" for number in range(7))
@@ -259,6 +268,7 @@ def test_a_double_press_on_an_earlier_value_saves_nothing(open_editor, client, p
     assert client.get(f"double/{press}").value == lines.encode()
 
 
+@pytest.mark.soak
 def test_a_delete_whose_answer_is_lost_can_be_undone(open_editor, client):
     client.put("undone", "mine")
     editor = open_editor()
@@ -289,6 +299,7 @@ def test_an_unknown_delete_that_has_arrived_can_be_undone(open_editor, client, i
     assert client.get("undone").value == b"mine"
 
 
+@pytest.mark.soak
 def test_long_earlier_values_show_where_they_differ(open_editor, client):
     for low, high in ((17, 21), (18, 21), (17, 22), (18, 22)):
         client.put("long", f"{'# comment' * 20}\nlow: {low}\n{'more' * 30}\nhigh: {high}\n")

@@ -47,6 +47,7 @@ def test_enter_begins_a_line_and_never_saves(open_editor, client):
     assert values(client) == {"json": "{\n}", "lines": "c\nd"}
 
 
+@pytest.mark.soak
 def test_a_repeated_or_held_key_answers_no_question(open_editor, client):
     client.put("mode", "eco")
     editor = open_editor()
@@ -75,6 +76,7 @@ def test_a_repeated_or_held_key_answers_no_question(open_editor, client):
     assert values(client) == {"mode": "eco"}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("button", "answer"), [("Save", "Replace with mine"), ("Delete", "Yes, delete")]
 )
@@ -136,6 +138,7 @@ def test_failures_are_in_view_on_a_low_screen(open_editor, client):
     expect(editor.results("failed")).to_be_in_viewport(ratio=0.95)
 
 
+@pytest.mark.soak
 def test_a_double_click_on_cancel_presses_nothing_behind_the_dialog(open_editor, client):
     client.put("mode", "eco")
     editor = open_editor()
@@ -161,6 +164,7 @@ def test_escape_asks_before_it_discards_a_typed_value(open_editor, client):
     expect(editor.dialog).to_be_hidden()
 
 
+@pytest.mark.soak
 def test_the_present_value_is_live_or_marked(open_editor, client, cluster):
     client.put("heating", "21")
     editor = open_editor()
@@ -180,6 +184,7 @@ def test_the_present_value_is_live_or_marked(open_editor, client, cluster):
     expect(editor.dialog).to_contain_text("This key has been deleted")
 
 
+@pytest.mark.soak
 def test_spaces_and_line_breaks_at_the_ends_are_seen(open_editor, client):
     client.put("echoed", "21\n")
     client.put("mode", "eco")
@@ -199,6 +204,7 @@ def test_spaces_and_line_breaks_at_the_ends_are_seen(open_editor, client):
     assert values(client) == {"echoed": "22", "mode": "boost "}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("answer", "ttl_s"), [("with a TTL of 10 min", 600), ("without a TTL", None)]
 )
@@ -216,6 +222,7 @@ def test_an_expired_key_gets_its_ttl_or_none_by_choice(open_editor, client, answ
     assert (client.get("guest").value, client.ttl("guest").ttl_s) == (b"2", ttl_s)
 
 
+@pytest.mark.soak
 def test_a_write_of_the_same_value_is_no_conflict(open_editor, client):
     def write_first(route):
         client.put("alive", "yes")
@@ -232,6 +239,7 @@ def test_a_write_of_the_same_value_is_no_conflict(open_editor, client):
     assert values(client) == {}
 
 
+@pytest.mark.soak
 def test_a_failure_stays_in_view_until_the_user_deals_with_it(open_editor, client, cluster):
     client.put("a", "1")
     client.put("b", "1")
@@ -273,6 +281,7 @@ def test_a_value_near_the_size_limit_is_saved(open_editor, client):
     assert len(client.get("large").value) == 1_048_570
 
 
+@pytest.mark.soak
 def test_a_key_that_expires_after_a_failed_save_can_get_its_ttl_again(open_editor, client):
     client.put("guest", "1", ttl_s=600)
     editor = open_editor()
@@ -289,6 +298,7 @@ def test_a_key_that_expires_after_a_failed_save_can_get_its_ttl_again(open_edito
     assert (client.get("guest").value, client.ttl("guest").ttl_s) == (b"2", 600)
 
 
+@pytest.mark.soak
 def test_a_save_keeps_the_ttl_before_the_gateway_knows_the_feature_level(open_editor, client):
     client.put("guest", "1", ttl_s=600)
     editor = open_editor()
@@ -299,6 +309,7 @@ def test_a_save_keeps_the_ttl_before_the_gateway_knows_the_feature_level(open_ed
     assert (client.get("guest").value, client.ttl("guest").ttl_s) == (b"2", 600)
 
 
+@pytest.mark.soak
 def test_a_proxy_that_refuses_its_password_is_named(open_editor, client):
     client.put("a", "1")
     editor = open_editor()
@@ -308,6 +319,7 @@ def test_a_proxy_that_refuses_its_password_is_named(open_editor, client):
     editor.expect_result("failed", "proxy in front of the gateway asks for its password")
 
 
+@pytest.mark.soak
 def test_the_second_click_of_a_double_click_presses_no_other_button(open_editor, client):
     client.put("a", "1")
     editor = open_editor()

@@ -10,7 +10,6 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.integration.browser.editor import HISTORY, READS, WRITES
-from tests.support.soak import soak_except
 
 pytestmark = pytest.mark.slow
 
@@ -230,7 +229,8 @@ def visible_pattern(text):
     return re.compile(f"^[␣↵\\s]*{middle}[␣↵\\s]*$")
 
 
-@pytest.mark.parametrize("seed", soak_except([1], range(1, 13)))
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(1, 13))
 def test_no_value_is_lost_and_each_result_is_true(open_editor, client, seed):
     trial = Trial(open_editor(), client, seed)
     for count in range(MAX_STEP_COUNT):

@@ -10,6 +10,7 @@ from tests.support.fake_feeds import make_status
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(("mischief", "state"), [("", "healthy"), ("late", "needs_attention")])
 def test_the_note_about_two_voters_is_below_the_verdict(chromium, url, mischief, state):
     statuses = [make_status(n, voter_count=2, mischief=mischief) for n in (1, 2, 3)]

@@ -59,6 +59,7 @@ def streams(cluster: LocalCluster) -> Iterator[EventStreams]:
     streams.close()
 
 
+@pytest.mark.soak
 def test_a_page_beyond_the_limit_says_so_and_connects_later(
     open_dashboard: Callable[..., Dashboard], streams: EventStreams
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_page_beyond_the_limit_says_so_and_connects_later(
     dashboard.visit.ignore("/v1/events")
 
 
+@pytest.mark.soak
 def test_a_hidden_page_gives_its_place_to_others(
     open_dashboard: Callable[..., Dashboard], streams: EventStreams
 ) -> None:

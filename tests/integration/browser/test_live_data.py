@@ -49,6 +49,7 @@ def test_a_change_is_shown_and_marked(open_dashboard: OpenDashboard, client: Cli
     expect(fresh).to_have_count(0)
 
 
+@pytest.mark.soak
 def test_the_holder_of_a_lock_is_shown(open_dashboard: OpenDashboard, client: Client) -> None:
     dashboard = open_dashboard()
     expect(dashboard.page.get_by_text("Nobody holds a lock.")).to_be_visible()
@@ -100,6 +101,7 @@ def test_thousands_of_keys_do_not_slow_the_page(
             expect(rows).to_have_count(ROW_COUNT + 1)
 
 
+@pytest.mark.soak
 def test_an_event_source_misses_nothing_while_its_gateway_is_down(
     cluster: LocalCluster, open_dashboard: OpenDashboard, client: Client
 ) -> None:

@@ -57,6 +57,7 @@ def test_a_removed_token_leaves_the_page_and_the_browser(site, visit):
     assert site.token not in json.dumps(visit.page.context.storage_state())
 
 
+@pytest.mark.soak
 def test_the_login_works_behind_a_proxy_that_asks_for_a_password(site, visit):
     page, seen = visit.page, []
     page.on("request", lambda request: seen.append(request.headers))
@@ -95,6 +96,7 @@ def test_a_server_on_another_port_receives_no_credential(site, visit):
     assert site.token not in str(received)
 
 
+@pytest.mark.soak
 def test_an_admin_downloads_a_backup_and_the_report_of_a_drill(site, visit):
     site.client.put("safe/pin", "1234")
     page, dashboard = visit.page, Dashboard(visit)

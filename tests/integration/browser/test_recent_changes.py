@@ -110,6 +110,7 @@ def test_the_list_follows_another_user(site, logged_in, take_screenshot):
     take_screenshot(phone, "changes")
 
 
+@pytest.mark.soak
 def test_the_list_follows_a_program_and_an_outage(open_editor, client, cluster):
     client.put("live/note", "first")
     editor = open_editor(**PHONE)

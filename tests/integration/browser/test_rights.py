@@ -60,6 +60,7 @@ def test_the_dashboard_shows_what_the_token_may_read(
     expect(page.get_by_role("heading", name="Log in")).to_be_visible()
 
 
+@pytest.mark.soak
 def test_a_token_that_may_read_can_use_get_and_list(chromium: Browser, site: Site) -> None:
     site.client.put("set-points/heat", "21")
     visit = Visit(chromium, site.url, viewport=DESKTOP)

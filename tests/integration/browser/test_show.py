@@ -36,6 +36,7 @@ def show(cluster):
     assert process.returncode == 0
 
 
+@pytest.mark.soak
 def test_the_page_outlasts_the_leader_and_shows_its_service_move(chromium, cluster, show):
     with sample_service(cluster) as holder, Client(cluster.endpoints()) as client:
         old = holder()
@@ -85,6 +86,7 @@ def test_neither_another_program_nor_another_site_gets_the_rights(show):
         assert len(http.get(f"{show.link}client/status").json()["nodes"]) == 3
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("viewport", [PROJECTOR, PHONE])
 def test_seven_services_are_text_and_cover_no_other_card(open_dashboard, cluster, viewport):
     with Client(cluster.endpoints()) as client, ExitStack() as locks:

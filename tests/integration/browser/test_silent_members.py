@@ -73,6 +73,7 @@ def test_the_page_names_the_silent_member(
     page.close()
 
 
+@pytest.mark.soak
 def test_the_page_says_how_many_more_may_fail(chromium: Browser, url: str) -> None:
     leader = make_status(1, silent=("pi2", "pi3"), silent_us=86_400_000_000, spare_count=1)
     page = open_page(chromium, url, leader)
@@ -92,6 +93,7 @@ def test_the_page_of_a_healthy_cluster_has_no_warning(chromium: Browser, url: st
     page.close()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_a_phone_shows_the_health_first_and_each_state_in_its_colour(
     chromium: Browser, url: str, scheme: str, tmp_path: Path
@@ -112,6 +114,7 @@ def test_a_phone_shows_the_health_first_and_each_state_in_its_colour(
     assert len(colours) == 3
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("width", [320, 1280])
 def test_the_indexes_after_a_restore_stay_on_their_cards(chromium, url, width, tmp_path):
     index = 1_657_507_274_288

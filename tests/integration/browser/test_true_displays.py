@@ -31,6 +31,7 @@ DISK_FULL = (
 )
 
 
+@pytest.mark.soak
 def test_the_quorum_is_lost_and_returns(open_dashboard, client, cluster):
     client.put("heater", "on")
     watching, away = open_dashboard(at=1), open_dashboard(at=2)
@@ -113,6 +114,7 @@ def test_the_refusal_of_a_drill_goes_with_its_reason(open_dashboard, cluster):
         cluster.start()
 
 
+@pytest.mark.soak
 def test_the_colour_scheme_outlasts_a_reload(chromium, url):
     page = open_page(chromium, url, make_status(1), color_scheme="light")
     page.get_by_role("button", name="Light / dark").click()
@@ -121,6 +123,7 @@ def test_the_colour_scheme_outlasts_a_reload(chromium, url):
     page.close()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("reason", ["", DISK_FULL], ids=["healthy", "full"])
 def test_no_card_covers_another(chromium, url, reason, tmp_path):
     others = [make_status(node_id, needs_person=reason) for node_id in (2, 3)]

@@ -35,6 +35,7 @@ def test_a_users_own_keys_and_the_logout_stay_at_the_top(chromium, site):
     visit.close()
 
 
+@pytest.mark.soak
 def test_a_reader_gets_no_buttons_for_a_drill(chromium, site):
     reader, admin = (Dashboard(Visit(chromium, site.url)) for _ in range(2))
     log_in(reader.visit, add_token(site.tokens, "class", "read"))
@@ -59,6 +60,7 @@ def test_a_reader_gets_no_buttons_for_a_drill(chromium, site):
     admin.visit.close()
 
 
+@pytest.mark.soak
 def test_a_practice_cluster_has_a_backup_whose_error_ends_with_the_outage(
     open_editor, client, cluster
 ):
@@ -84,6 +86,7 @@ def test_a_practice_cluster_has_a_backup_whose_error_ends_with_the_outage(
     expect(editor.keys).not_to_contain_text("No backup")
 
 
+@pytest.mark.soak
 def test_a_long_value_ends_with_an_ellipsis_on_a_phone(open_editor, client):
     client.put("long", "word " * 19 + "end")
     text = open_editor(**PHONE).button("long").locator("span")

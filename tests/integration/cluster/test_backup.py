@@ -161,6 +161,7 @@ def test_a_survivor_can_be_read(three: LocalCluster, capsys: pytest.CaptureFixtu
     assert before == {path: path.read_bytes() for path in Path(data).rglob("*") if path.is_file()}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("way", ["restore", "recover"])
 def test_a_new_cluster_has_the_keys_with_the_time_that_was_left(three, tmp_path, capsys, way):
     where, copy, ttl_s = ("--dir", str(three.directory)), str(tmp_path / "keys.jsonl"), 300 * 86_400

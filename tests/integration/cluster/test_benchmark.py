@@ -176,6 +176,7 @@ def test_other_conditions_on_a_board_are_not_stored(words, monkeypatch) -> None:
         on_a_board.parse(["--store", *words.split()])
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("row", ["client-put", "async-puts", "client-list"])
 def test_a_program_with_a_library_is_measured(tmp_path, row) -> None:
     with Raftpi(tmp_path, SLOW_SYNCS.sync_s) as cluster:

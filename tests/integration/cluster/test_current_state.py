@@ -241,6 +241,7 @@ def test_in_a_healthy_cluster(cluster: LocalCluster, writer: Writer) -> None:
         check(OLD_ONLY_MARKED, rounds)
 
 
+@pytest.mark.soak
 def test_on_a_board_that_starts_alone(cluster: LocalCluster, writer: Writer) -> None:
     restart_alone(cluster, writer)
     inject(cluster, 1, LONG_DELAY_MS)
@@ -252,6 +253,7 @@ def test_on_a_board_that_starts_alone(cluster: LocalCluster, writer: Writer) -> 
             check(NOTHING_OLD, {"alone": alone, "while it catches up": behind})
 
 
+@pytest.mark.soak
 def test_on_a_board_that_comes_back(cluster: LocalCluster, writer: Writer) -> None:
     with board_of_pi1(cluster) as board:
         let_lead(cluster, writer.client, 1)

@@ -114,7 +114,7 @@ def ended(cluster: LocalCluster) -> tuple[int, str]:
     return done.returncode, done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_each_kind_of_damage_is_reported_with_exit_code_file_and_offset(
     single: LocalCluster, tmp_path: Path
 ) -> None:

@@ -95,6 +95,7 @@ def test_the_cluster_passes(place: Place, name: str, monkeypatch: pytest.MonkeyP
         assert not verdict.rogue.leader_changed
 
 
+@pytest.mark.soak
 def test_the_faults_end_by_themselves_if_the_process_of_a_drill_is_killed(place: Place) -> None:
     wait_until(place.is_well, "all boards are well")
     with place.command("partition", "--for", "4") as drill:

@@ -91,6 +91,7 @@ def test_two_nodes_with_damage_in_different_places_repair_each_other(three: Loca
     wait_until_whole(three)
 
 
+@pytest.mark.soak
 def test_a_log_is_repaired_from_a_running_daemon(three: LocalCluster) -> None:
     fill(three)
     directory = three.node(1).data

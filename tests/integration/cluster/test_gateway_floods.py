@@ -134,7 +134,7 @@ def test_a_request_of_a_hundred_megabytes_is_refused_and_not_stored(gateway: Gat
     assert gateway.ask("/client/status")[0] == 200
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_sixty_uploads_at_the_same_time_need_little_memory(gateway: Gateway) -> None:
     before_bytes = gateway.resident_bytes()
     value = bytes(1_000_000)

@@ -87,6 +87,7 @@ def home(tmp_path_factory):
         yield Home(tmp_path_factory.mktemp("home"), stack)
 
 
+@pytest.mark.soak
 def test_each_of_forty_writers_is_named_and_rights_hold(home):
     anna, attic = home.client("anna"), home.client("attic")
 

@@ -66,7 +66,7 @@ def test_an_outage_is_told_once_and_its_end_after_a_reboot(make_cluster, tmp_pat
     assert cluster.clean() == (settings,)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_the_verdict_names_the_board_whose_entries_are_gone(make_cluster, monkeypatch):
     monkeypatch.setattr("raftpi.cli.commands.notify._stored_problems", lambda *_: [])
     cluster = make_cluster(3)

@@ -55,7 +55,7 @@ def test_the_timing_after_a_restart(make_cluster, before, after, used, configure
     assert with_timing_in_force(config, store).cluster.timing == PROFILES[used], "for the sockets"
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_the_timing_changes_both_ways_while_a_lock_is_held(three):
     with Client(three.endpoints()) as client, client.lock("pump", ttl_s=30):
         for timing in ("wifi", "wired"):

@@ -111,6 +111,7 @@ def is_listening(*address):
         return probe.connect_ex(address) == 0
 
 
+@pytest.mark.soak
 def test_a_new_client_leaves_a_replaced_board(replaced):
     today, keys, _ = replaced
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
@@ -169,6 +170,7 @@ def test_many_tasks_update_one_key_without_a_change(link):
     assert [entry.text for entry in asyncio.run(calls())] == ["mine"] * CALL_COUNT
 
 
+@pytest.mark.soak
 def test_the_leadership_goes_to_a_board_that_has_just_restarted(tmp_path):
     cluster = WifiCluster(tmp_path)
     with ExitStack() as stack, Client(key=cluster.key_file("anna"), timeout_s=30) as client:

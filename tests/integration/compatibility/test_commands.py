@@ -54,6 +54,7 @@ def test_a_transaction_has_every_kind_of_condition_and_operation(client: Client)
     assert texts(client, "txn/") == {"b": "3"}
 
 
+@pytest.mark.soak
 def test_a_watch_prints_each_kind_of_change_and_runs_a_program(client: Client) -> None:
     first = client.put("watch/a", "0")
     script = 'echo "$RAFTPI_CHANGE $RAFTPI_CHANGED_KEY $RAFTPI_CHANGED_REVISION"; cat'

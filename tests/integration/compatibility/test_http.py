@@ -53,6 +53,7 @@ def test_a_long_poll_on_another_gateway_gets_the_next_value(client: Client) -> N
         assert waiting.result() == "1"
 
 
+@pytest.mark.soak
 def test_a_stream_goes_on_after_its_last_event_and_tells_of_expired_keys(client: Client) -> None:
     seen = client.put("stream/a", "0")
     missed = api("PUT", "/v1/kv/stream/sensor?ttl=2s", b"21.5")["revision"]

@@ -163,7 +163,7 @@ class Faults:
         assert found == {key: (longest_value(key), at) for key, at in self.resting.items()}
 
 
-@pytest.mark.parametrize("member_count", soak_except([7], [5, 7]))
+@pytest.mark.parametrize("member_count", soak_except([5], [5, 7]))
 @pytest.mark.parametrize(
     "round_count",
     [

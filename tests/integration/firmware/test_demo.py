@@ -119,6 +119,7 @@ def test_the_keys_and_the_command_that_it_shows(start):
     assert max(len(line) for line in terminal.screen().partition("  cd ")[0].splitlines()) < 80
 
 
+@pytest.mark.soak
 def test_special_keys_members_without_power_and_small_windows(start):
     terminal = start(COLUMNS="", LINES="")
     terminal.wait_for("blue +leader")
@@ -168,6 +169,7 @@ def test_no_member_outlives_a_killed_demo(start, tmp_path):
     wait_until(lambda: not members(tmp_path), "all members have ended")
 
 
+@pytest.mark.soak
 def test_through_a_pipe(tmp_path):
     done = subprocess.run(
         [sys.executable, "-m", "firmware.demo"],

@@ -147,7 +147,7 @@ def test_a_change_that_only_cpython_runs_well_is_noticed(
     assert symptom in noticed
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_missing_method_is_noticed_in_a_line_that_never_runs(micropython, tmp_path):
     root = copy_sources(tmp_path)
     with (root / "raftpi/raft/log.py").open("a") as file:

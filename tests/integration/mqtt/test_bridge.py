@@ -215,6 +215,7 @@ def test_topics_follow_a_restart_of_the_broker_and_an_overflowed_history(home):
     home.assert_no_message_circles()
 
 
+@pytest.mark.soak
 def test_another_bridge_continues_and_the_old_one_does_no_harm(home):
     home.broker.start()
     home.client.put("home/deleted", "1")
@@ -250,6 +251,7 @@ def test_another_bridge_continues_and_the_old_one_does_no_harm(home):
     assert home.client.locks() == []
 
 
+@pytest.mark.soak
 @both_pahos
 def test_values_above_a_limit_that_is_not_announced_are_left_out(home, paho):
     home.broker.start("message_size_limit 2048")
@@ -293,6 +295,7 @@ def test_topics_change_in_the_order_of_the_writes(home, outage_s):
     assert [step for step in shown if step[0] in ("up", "down")] == steps
 
 
+@pytest.mark.soak
 def test_a_busy_topic_delays_no_other_and_sigterm_loses_no_message(home):
     home.broker.start()
     home.client.put("home/door", "closed", ttl_s=600)
@@ -317,6 +320,7 @@ def test_a_busy_topic_delays_no_other_and_sigterm_loses_no_message(home):
     assert home.client.get("home/busy").value == b"499"
 
 
+@pytest.mark.soak
 def test_a_bridge_with_forbidden_or_used_topics_says_so_and_takes_no_lock(home, tmp_path):
     rules = ["readwrite #", "deny raftpi/secret/#", "deny other-cluster/#"]
     (tmp_path / "acl").write_text(f"user {USER}\n" + "".join(f"topic {one}\n" for one in rules))
@@ -336,6 +340,7 @@ def test_a_bridge_with_forbidden_or_used_topics_says_so_and_takes_no_lock(home, 
     ]
 
 
+@pytest.mark.soak
 def test_the_pause_does_not_grow_with_restarts_of_the_broker(home):
     home.client.put("home/a", "1")
     bridge = home.bridge()
@@ -360,6 +365,7 @@ def test_the_cluster_refuses_a_write_that_comes_after_the_end_of_the_lock(home):
     assert home.keys() == {b"home/a": b"in time"}
 
 
+@pytest.mark.soak
 def test_a_removed_board_loses_its_topics_and_the_lock_names_the_board(home):
     home.broker.start()
     home.bridge()
@@ -408,6 +414,7 @@ def test_home_assistant_sees_a_killed_leader_and_a_lost_majority(home):
     home.assert_no_message_circles()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("release", [None, FLOOR], ids=["today", "oldest"])
 def test_the_health_is_that_of_the_command(make_cluster, tmp_path, release):  # noqa: F811
     """The role also copies the bridge to boards that still have an older raftpi."""
@@ -437,6 +444,7 @@ def test_the_health_is_that_of_the_command(make_cluster, tmp_path, release):  # 
         home.wait_for_topics({HEALTH: b"ok"})
 
 
+@pytest.mark.soak
 def test_a_broker_that_lost_its_power_has_no_status_that_stays(home, tmp_path):
     settings = "persistence true", f"persistence_location {tmp_path}/"
     home.broker.start(*settings)

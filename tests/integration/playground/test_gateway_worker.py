@@ -11,6 +11,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.alone]
 DRILL_MS = 60_000
 
 
+@pytest.mark.soak
 def test_a_drill_runs_and_its_report_can_be_shown(visit: Callable[..., Visitor]) -> None:
     visitor = visit()
     expect_healthy(visitor.page)

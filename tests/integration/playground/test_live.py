@@ -139,6 +139,7 @@ def test_a_lesson_plays_to_its_end(live: LivePage, name: str) -> None:
     expect(heading).to_contain_text(titles[list(LESSONS).index(name) + 1])
 
 
+@pytest.mark.soak
 def test_an_action_leaves_the_lesson_and_there_are_two_ways_back(live: LivePage) -> None:
     first, second, *_ = in_cpython("lesson=write")["captions"]
     live.open("lesson=write")
@@ -164,6 +165,7 @@ def open_at_last_caption(live: LivePage, name: str) -> None:
     live.open(f"lesson={name}&at={in_cpython(f'lesson={name}')['captions'][-1][0]}")
 
 
+@pytest.mark.soak
 def test_the_task_stays_after_a_step_back_an_action_and_a_reload(live: LivePage) -> None:
     live.open(in_cpython("lesson=write")["task"]["link"])
     live.button("◀ Back").click()
@@ -174,6 +176,7 @@ def test_the_task_stays_after_a_step_back_an_action_and_a_reload(live: LivePage)
     expect(live.caption).to_contain_text(LESSONS["write"].task.actions)
 
 
+@pytest.mark.soak
 def test_an_action_at_the_last_caption_does_not_begin_the_task(live: LivePage) -> None:
     open_at_last_caption(live, "write")
     live.choose(live.node(2), "Kill the process")
@@ -183,6 +186,7 @@ def test_an_action_at_the_last_caption_does_not_begin_the_task(live: LivePage) -
     expect(live.caption).to_contain_text("the lesson has ended")
 
 
+@pytest.mark.soak
 def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) -> None:
     open_at_last_caption(live, "write")
     left = live.button("Previous").bounding_box()["x"]
@@ -191,6 +195,7 @@ def test_the_button_for_the_previous_caption_stays_in_its_place(live: LivePage) 
     assert live.button("Previous").bounding_box()["x"] == left
 
 
+@pytest.mark.soak
 def test_a_double_click_does_not_hit_the_next_view(live: LivePage) -> None:
     live.open(in_cpython("lesson=snapshot")["task"]["link"])
     live.button("Your own run").click()
@@ -222,6 +227,7 @@ def test_the_picture_agrees_with_the_sentence(live: LivePage) -> None:
     expect(answer).to_have_count(1)
 
 
+@pytest.mark.soak
 def test_after_a_step_back_in_a_lesson_an_action_begins_at_the_picture(live: LivePage) -> None:
     time_us, _ = in_cpython("lesson=election")["captions"][1]
     live.open(f"lesson=election&at={time_us}")
@@ -275,6 +281,7 @@ def test_a_message_shows_its_fields_and_can_be_dropped(live: LivePage) -> None:
     expect(message).to_have_accessible_name(re.compile("lost"))
 
 
+@pytest.mark.soak
 def test_a_double_click_in_a_menu_selects_no_text(live: LivePage) -> None:
     live.node(2).click()
     live.button("Write x=1").dblclick()
@@ -282,6 +289,7 @@ def test_a_double_click_in_a_menu_selects_no_text(live: LivePage) -> None:
     assert live.page.evaluate("getSelection().type") != "Range"
 
 
+@pytest.mark.soak
 def test_members_come_and_go(live: LivePage) -> None:
     live.button("Add a member").click()
     live.play(FASTEST)
@@ -299,6 +307,7 @@ def test_members_come_and_go(live: LivePage) -> None:
     expect(live.page.get_by_role("rowheader", name="pi5")).to_contain_text("off, removed")
 
 
+@pytest.mark.soak
 def test_a_second_addition_at_the_same_time_is_explained(live: LivePage) -> None:
     live.open(link_to(1_000_000, f"{LED_BY_PI1}&{START_US}=add.6&{START_US}=add.7"))
     expect(live.caption).to_contain_text("If pi7 keeps waiting, click it and add it again")
@@ -356,6 +365,7 @@ def test_a_new_run_has_the_chosen_nodes_and_seed(live: LivePage) -> None:
     live.pause()
 
 
+@pytest.mark.soak
 def test_nodes_and_seed_that_began_no_run_are_not_shown_for_the_next(live: LivePage) -> None:
     nodes = live.page.get_by_role("combobox", name="Nodes")
     seed = live.page.get_by_role("textbox", name="Seed")
@@ -391,6 +401,7 @@ def test_after_a_rewind_the_same_action_gives_the_same_run(live: LivePage) -> No
     assert first == again != other
 
 
+@pytest.mark.soak
 def test_a_step_back_undoes_an_action_of_the_same_microsecond(live: LivePage) -> None:
     live.choose(live.node(2), "Pull the cable")
     before = live.sentence.inner_text()
@@ -404,6 +415,7 @@ def test_a_step_back_undoes_an_action_of_the_same_microsecond(live: LivePage) ->
     expect(live.hash).to_have_text(in_cpython(live.fragment)["hash"])
 
 
+@pytest.mark.soak
 def test_the_browser_goes_back_to_actions_that_were_dropped(live: LivePage) -> None:
     live.choose(live.node(2), "Kill the process")
     live.choose(live.node(3), "Kill the process")
@@ -418,6 +430,7 @@ def test_the_browser_goes_back_to_actions_that_were_dropped(live: LivePage) -> N
     expect(live.hash).to_have_text(before)
 
 
+@pytest.mark.soak
 def test_the_browser_goes_back_to_time_that_was_dropped(live: LivePage) -> None:
     live.open(link_to(2 * START_US, LED_BY_PI1))
     before = live.hash.inner_text()
@@ -428,6 +441,7 @@ def test_the_browser_goes_back_to_time_that_was_dropped(live: LivePage) -> None:
     expect(live.hash).to_have_text(before)
 
 
+@pytest.mark.soak
 def test_the_address_follows_a_move_that_comes_while_it_is_written(live: LivePage) -> None:
     live.page.evaluate(MOVE_WHILE_LINKING)
     live.expect_in_address("&at=50000&")
@@ -440,6 +454,7 @@ def test_the_end_of_a_run_is_told(live: LivePage) -> None:
     expect(live.caption).to_contain_text("The run ends here, after 60 s.")
 
 
+@pytest.mark.soak
 def test_time_stands_while_a_menu_is_open_and_the_action_lands_there(live: LivePage) -> None:
     live.play("1/4")
     expect(live.slider).not_to_have_value(str(START_US))
@@ -452,6 +467,7 @@ def test_time_stands_while_a_menu_is_open_and_the_action_lands_there(live: LiveP
     live.pause()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("clicked", "action"), [("[data-node='2']", "kill.2"), (".write button", "write")]
 )
@@ -482,6 +498,7 @@ def test_heartbeats_do_not_replace_the_sentence(live: LivePage) -> None:
     expect(live.page.get_by_role("status")).to_have_attribute("aria-live", "polite")
 
 
+@pytest.mark.soak
 def test_a_page_without_frames_neither_jumps_nor_piles_up_requests(live: LivePage) -> None:
     live.page.evaluate(COUNT_REQUESTS)
     live.play("1/10")
@@ -526,6 +543,7 @@ def test_a_shared_link_gives_the_same_run(
     assert offered == [address]
 
 
+@pytest.mark.soak
 def test_a_wrong_link_is_explained_and_the_run_stays(live: LivePage) -> None:
     before = live.hash.inner_text()
     live.open("nodes=9")
@@ -558,6 +576,7 @@ def test_a_saved_run_opens_as_a_recording(live: LivePage, tmp_path: Path) -> Non
     expect(live.hash).to_have_text(before)
 
 
+@pytest.mark.soak
 def test_the_address_and_the_page_agree_around_an_opened_file(live: LivePage) -> None:
     live.page.evaluate("history.pushState(null, '', '?recording=rogue.')")
     live.page.evaluate("dispatchEvent(new PopStateEvent('popstate'))")
@@ -571,6 +590,7 @@ def test_the_address_and_the_page_agree_around_an_opened_file(live: LivePage) ->
     live.settle()
 
 
+@pytest.mark.soak
 def test_a_wrong_file_is_explained_while_a_run_still_opens(live: LivePage) -> None:
     live.page.evaluate(DROP_WHILE_OPENING, "lesson=write")
     live.settle()

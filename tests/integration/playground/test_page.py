@@ -273,6 +273,7 @@ def test_a_second_window_finds_a_leader_while_the_first_is_frozen(
     expect_healthy(second)
 
 
+@pytest.mark.soak
 def test_it_works_without_a_network_once_loaded(visit: Visit, server: StaticServer) -> None:
     visitor = visit()
     expect_healthy(visitor.page)

@@ -61,7 +61,7 @@ def crash_all(visit: Callable[..., Visitor], rounds: int) -> tuple[int, int]:
     return confirmed, lost
 
 
-@pytest.mark.parametrize("rounds", soak_except([5], [5, SOAK_ROUND_COUNT]))
+@pytest.mark.parametrize("rounds", soak_except([2], [2, SOAK_ROUND_COUNT]))
 def test_nothing_confirmed_is_lost(visit: Callable[..., Visitor], rounds: int) -> None:
     confirmed, lost = crash_all(visit, rounds)
     assert confirmed >= 10 * rounds

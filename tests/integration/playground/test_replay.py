@@ -104,6 +104,7 @@ def test_the_example_can_be_followed_with_the_keyboard(open_page: Callable[..., 
     expect(title).to_have_text("The start")
 
 
+@pytest.mark.soak
 def test_each_step_looks_the_same_on_the_way_back(open_page: Callable[..., Page]) -> None:
     page = open_page("?recording=transfer")
     expect(page.get_by_role("heading", level=1)).to_have_text("The start")
@@ -161,6 +162,7 @@ def changed(**fields: object) -> str:
     return json.dumps(json.loads(path_of("rogue").read_text()) | fields)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -104,6 +104,7 @@ def bytecode_path(programs: Path, folder: Path) -> Path:
     return Path(run([programs / "python", "-B", "-c", code], cwd="/").strip())
 
 
+@pytest.mark.soak
 def test_mypy_finds_the_types_of_the_library(programs: Path, tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(

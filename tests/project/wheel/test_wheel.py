@@ -36,6 +36,7 @@ def test_the_metadata_has_the_license_and_the_readme(wheel: Path) -> None:
     assert "# raftpi" in metadata.decode().splitlines()
 
 
+@pytest.mark.soak
 def test_the_same_sources_create_the_same_wheel(tree: Path, wheel: Path, tmp_path: Path) -> None:
     (tree / "build" / "lib" / "raftpi" / "deleted.py").parent.mkdir(parents=True, exist_ok=True)
     (tree / "build" / "lib" / "raftpi" / "deleted.py").write_text("# from an earlier build\n")

@@ -67,6 +67,7 @@ def piped(home: Path, text: str, *options: str) -> str:
     return done.stdout
 
 
+@pytest.mark.soak
 def test_the_sample_service_leaves_a_node_that_is_cut_off_or_killed(home: Path) -> None:
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 1, "text": True}
     with subprocess.Popen(DEMO, env=environment(home), **pipes) as demo:
@@ -165,6 +166,7 @@ def test_a_given_directory_is_kept_and_used_again(home: Path) -> None:
     assert "a = 1" in piped(home, "GET a\n", "--dir", directory)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_signals_end_the_demo_without_input(home: Path, number: signal.Signals) -> None:
     with subprocess.Popen(
@@ -231,6 +233,7 @@ def terminal(home: Path) -> Iterator[Terminal]:
     terminal.process.wait()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("keys", ["q", "\x03", "/abc\x03"])
 def test_on_a_terminal_q_and_control_c_end_the_demo(terminal: Terminal, keys: str) -> None:
     terminal.until("leads term")

@@ -149,6 +149,7 @@ def test_a_disconnected_node_is_red_and_offline() -> None:
     run_screen(act, FakeSession())
 
 
+@pytest.mark.soak
 def test_keys_refer_to_the_selected_node(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("raftpi.demo.screen.SECOND_LETTER_S", 0.01)
 
@@ -175,6 +176,7 @@ def test_keys_refer_to_the_selected_node(monkeypatch: pytest.MonkeyPatch) -> Non
     run_screen(act, FakeSession(), (120, 40))
 
 
+@pytest.mark.soak
 def test_d_opens_the_prompt_for_a_drill() -> None:
     async def act(pilot: Pilot[None], demo: FakeSession) -> None:
         await pilot.press("d", *"kill", "enter")
@@ -201,6 +203,7 @@ def test_restart_all_kills_and_starts_every_node() -> None:
     run_screen(act, FakeSession())
 
 
+@pytest.mark.soak
 def test_keys_go_to_the_prompt_only_while_it_is_open() -> None:
     async def act(pilot: Pilot[None], demo: FakeSession) -> None:
         await pilot.press("slash")

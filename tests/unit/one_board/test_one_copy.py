@@ -4,7 +4,7 @@ import pytest
 
 from raftpi.one_board.entries import Entry
 from raftpi.one_board.rules import placement
-from tests.support.soak import soak_size
+from tests.support.soak import soak_except, soak_size
 from tests.unit.one_board.rig import Rig, RigBoard
 
 ENTRIES = (
@@ -85,16 +85,7 @@ def run_with_faults(seed):
     return rig
 
 
-@pytest.mark.parametrize(
-    "seed",
-    [
-        *range(QUICK_SEED_COUNT),
-        *(
-            pytest.param(seed, marks=pytest.mark.slow)
-            for seed in range(QUICK_SEED_COUNT, SEED_COUNT)
-        ),
-    ],
-)
+@pytest.mark.parametrize("seed", soak_except(range(QUICK_SEED_COUNT), range(SEED_COUNT)))
 def test_there_is_never_a_second_copy(seed):
     assert len(run_with_faults(seed).starts) > 1
 

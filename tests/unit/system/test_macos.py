@@ -42,7 +42,7 @@ def python(tmp_path):
     return run
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_local_cluster_keeps_a_key_through_a_kill_and_a_restart(python, tmp_path):
     def raftpi(line):
         return python("-m", "raftpi", *line.split())

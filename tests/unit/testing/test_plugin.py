@@ -70,7 +70,7 @@ def test_each_test_begins_in_order_and_no_other_cluster_is_used(run_pytest, argu
     assert " 7 passed in " in output, output
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_the_nodes_end_with_pytest(start_pytest, number) -> None:
     process = start_pytest(HANGS, "-s")

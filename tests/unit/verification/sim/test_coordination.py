@@ -20,7 +20,7 @@ SOAK_SEEDS = {
     ("seeds", "least_count"),
     [
         (range(4), 50),
-        pytest.param(range(4, 20), 800, marks=pytest.mark.slow),
+        pytest.param(range(4, 20), 800, marks=pytest.mark.soak),
         pytest.param(range(20, 50), 1_500, marks=pytest.mark.soak),
     ],
 )

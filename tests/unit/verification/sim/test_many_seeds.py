@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 SEEDS = (*range(SEED_COUNT), *SEEDS_WITH_FORMER_BUGS)
 
 
-@pytest.mark.parametrize("seed", soak_except((*range(12), *SEEDS_WITH_FORMER_BUGS), SEEDS))
+@pytest.mark.parametrize("seed", soak_except(range(8), SEEDS))
 def test_invariants_linearizability_and_progress_under_random_faults(seed: int) -> None:
     report = run_seed(seed)
     assert not report.failed, report.text

@@ -42,15 +42,10 @@ def test_one_holder_growing_revisions_and_resets_across_new_clusters() -> None:
     assert missing == []
 
 
+@pytest.mark.soak
 @pytest.mark.limit_s(0)
-@pytest.mark.parametrize(
-    "seeds",
-    [
-        pytest.param(range(4), marks=pytest.mark.slow),
-        pytest.param(range(4, soak_size(40, full=3_000)), marks=pytest.mark.soak),
-    ],
-)
-def test_more_seeds(seeds: range) -> None:
+def test_more_seeds() -> None:
+    seeds = range(soak_size(40, full=3_000))
     for report in run_seeds(seeds, RECOVERY_RUNS, jobs=os.cpu_count() or 1):
         assert not report.failed, f"{command_for(report.seed, RECOVERY_RUNS)}: {report.text}"
 
@@ -60,7 +55,7 @@ def test_a_single_board_is_restored_as_well() -> None:
     assert run_seed(6, replace(RECOVERY_RUNS, boards=1)).text == ""
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_the_same_seed_takes_the_same_course() -> None:
     assert run_seed(1, RECOVERY_RUNS) == run_seed(1, RECOVERY_RUNS)
     assert command_for(1, RECOVERY_RUNS) == "raftpi sim --seed 1 --recovery"

@@ -45,7 +45,7 @@ def first_failure(parts: CodeUnderTest, seeds: range) -> RunReport:
     raise AssertionError(f"none of {len(seeds)} seeds found it")
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_the_same_seed_takes_the_same_course_whatever_the_hash_seed() -> None:
     here = " ".join(run_seed(*run).digest for run in RUNS)
     assert digests_by(sys.executable, "0") == here
@@ -87,7 +87,7 @@ def test_bugs_are_found(parts: CodeUnderTest) -> None:
     assert not run_seed(failed.seed).failed
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_failure_is_shrunk_to_one_that_fails_in_the_same_way() -> None:
     failed = first_failure(FALLEN, range(20))
     assert failed.signature.startswith("error: KeyError")
