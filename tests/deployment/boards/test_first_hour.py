@@ -73,6 +73,20 @@ def token_of(laptop: Laptop) -> str:
     return (laptop.home / ".config/raftpi/token").read_text().strip()
 
 
+def test_the_defaults_expose_no_port_or_secret_and_survive_a_power_cut(
+    bench: Bench, laptop: Laptop
+) -> None:
+    printed = laptop.run(MAKE_BOARDS)
+    assert [open_ports(board) for board in BOARDS] == [ENCRYPTED_PORTS] * len(BOARDS)
+    assert PASSWORD not in printed
+    assert token_of(laptop) not in printed
+    durability.assert_a_cut_changes_no_file(bench, BOARDS)
+    durability.boot(BOARDS)
+    wait_for_names()
+    wait_for_leader()
+    assert "committed at index" in laptop.run(f"cd /\n{FIRST_COMMANDS}")
+
+
 @pytest.mark.soak
 def test_two_commands_lead_to_a_failover_on_the_screen(
     bench: Bench, household: Household, laptop: Laptop

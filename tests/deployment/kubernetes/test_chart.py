@@ -216,6 +216,7 @@ def test_the_service_of_a_pod_reaches_it_as_soon_as_it_is_ready(trial, count):
         assert exit_codes == [0] * count
 
 
+@pytest.mark.soak
 def test_a_rolling_update_replaces_all_pods(trial):
     with trial.step("rolling update", CHANGE_S) as release:
         old = release.uids()
@@ -225,13 +226,10 @@ def test_a_rolling_update_replaces_all_pods(trial):
         assert {one["image"] for spec in specs for one in spec["containers"]} == {images.NAMES[1]}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("before", "after", "tool"),
-    [
-        (3, 5, "helm"),
-        (5, 3, "kubectl"),
-        *(pytest.param(*step, "helm", marks=pytest.mark.soak) for step in ((3, 5), (5, 1), (1, 3))),
-    ],
+    [(3, 5, "helm"), (5, 3, "kubectl"), (5, 1, "helm"), (1, 3, "helm")],
 )
 def test_members_follow_the_replicas_and_no_other_pod_restarts(trial, before, after, tool):
     with trial.step(f"{before} -> {after} with {tool}", CHANGE_S, replicas=before) as release:
@@ -248,6 +246,7 @@ def test_members_follow_the_replicas_and_no_other_pod_restarts(trial, before, af
         assert len(old & release.uids()) == min(before, after)
 
 
+@pytest.mark.soak
 def test_a_volume_is_deleted_with_its_pod(trial):
     with trial.step("the leader's volume deleted with its pod", CHANGE_S) as release:
         old = release.leader()
@@ -299,7 +298,8 @@ def test_new_keys_of_all_nodes_reach_the_pods_and_the_running_writer(trial):
         assert "Succeeded" in release.run("helm", "test", RELEASE)
 
 
-@pytest.mark.parametrize("count", [pytest.param(2, marks=pytest.mark.soak), 3])
+@pytest.mark.soak
+@pytest.mark.parametrize("count", [2, 3])
 def test_a_majority_of_the_pods_is_deleted(trial, count):
     with trial.step(f"{count} of 3 pods deleted") as release:
         leader = release.leader()["name"]
@@ -325,6 +325,7 @@ def test_no_confirmed_write_was_lost(trial, after):
         trial.note("all confirmed writes read back", start_us, f"{count} writes")
 
 
+@pytest.mark.soak
 def test_when_all_volumes_are_lost_no_cluster_is_founded_and_the_backup_restores_it(trial):
     release, writer = trial.release, trial.writer
     with trial.reported():

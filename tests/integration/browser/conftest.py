@@ -39,16 +39,20 @@ def chromium() -> Iterator[Browser]:
 
 
 @pytest.fixture(scope="package")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+def cluster(
+    tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config
+) -> Iterator[LocalCluster]:
     """Yield three nodes with their gateways, which allow fault injection."""
     directory = tmp_path_factory.mktemp("browser") / "cluster"
     base_port = processes.find_base_port(3)
+    # With `wired`, the browsers of other workers delay heartbeats enough for an election. The
+    # pictures are taken by a single worker, and show the times of a practice cluster.
+    timing = "wired" if pytestconfig.getoption("--pictures", default=False) else "wifi"
     with pytest.MonkeyPatch.context() as patch:
         # Otherwise two workers of pytest-xdist may choose port 8001, and test the same gateway.
         patch.setattr(processes, "HTTP_BASE", base_port + 300)
-        # With `wired`, the browsers of other workers delay heartbeats enough for an election.
         cluster = LocalCluster.create(
-            directory, base_port=base_port, chaos=True, timing="wifi", web=True
+            directory, base_port=base_port, chaos=True, timing=timing, web=True
         )
     try:
         cluster.start()

@@ -12,6 +12,8 @@ MAX_TAB_COUNT = 60
 MAX_REFUSAL_COUNT = 5
 # A drill takes a few seconds, and its result is checked afterwards.
 RESULT_TIMEOUT_MS = 40_000
+# A service moves when its lock has expired, which takes 15 s after an election.
+MOVE_TIMEOUT_MS = 40_000
 
 
 def drill_title(name: str) -> str:

@@ -231,7 +231,6 @@ def test_the_leader_is_killed_during_a_save(open_editor, client, cluster):
         cluster.start()
 
 
-@pytest.mark.soak
 def test_a_save_does_not_overwrite_the_same_revision_in_another_cluster(open_editor, client):
     """After `cluster clean`, or a restore, revisions begin again."""
     client.put("mode", "of the new cluster")

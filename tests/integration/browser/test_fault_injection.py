@@ -9,7 +9,12 @@ from playwright.sync_api import expect
 
 from raftpi.client import Client
 from tests.integration.browser.accessibility import accessibility_problems
-from tests.integration.browser.dashboard import RESULT_TIMEOUT_MS, Dashboard, drill_title
+from tests.integration.browser.dashboard import (
+    MOVE_TIMEOUT_MS,
+    RESULT_TIMEOUT_MS,
+    Dashboard,
+    drill_title,
+)
 from tests.support.sample_service import sample_service
 from tests.support.waiting import wait_until
 
@@ -146,7 +151,8 @@ def test_a_minority_rejects_writes_and_catches_up_later(
     expect(dashboard.node(leader)).to_contain_text("cut off")
     dashboard.expect_log(leader, up_to_date=False)
     expect(dashboard.page.locator("raft-health")).to_contain_text(f"pi{leader} does not hear")
-    expect(dashboard.page.locator("raft-services")).to_contain_text(f"moved from pi{leader}")
+    services = dashboard.page.locator("raft-services")
+    expect(services).to_contain_text(f"moved from pi{leader}", timeout=MOVE_TIMEOUT_MS)
     for scheme in ("light", "dark"):
         dashboard.page.emulate_media(color_scheme=scheme)
         take_screenshot(dashboard, scheme, once=SOME_READINGS)

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 
 from raftpi.client import Client
 from tests.integration.browser.accessibility import accessibility_problems
-from tests.integration.browser.dashboard import Dashboard
+from tests.integration.browser.dashboard import MOVE_TIMEOUT_MS, Dashboard
 from tests.integration.browser.visit import Visit
 from tests.support.sample_service import sample_service
 
@@ -53,7 +53,7 @@ def test_the_page_outlasts_the_leader_and_shows_its_service_move(chromium, clust
             expect(visit.page.locator("line[data-state=offline]")).to_have_count(4)
             leader = dashboard.expect_leader(but_not=old.id)
             move = visit.page.locator("raft-services").get_by_text(f"has moved from {old.name}")
-            expect(move).to_be_in_viewport(ratio=1)
+            expect(move).to_be_in_viewport(ratio=1, timeout=MOVE_TIMEOUT_MS)
             expect(move).to_contain_text("That took about")
             expect(dashboard.node(holder().id)).to_contain_text("runs hereheater")
             expect(dashboard.run("SET mode eco")).to_contain_text("✓")

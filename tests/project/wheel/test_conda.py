@@ -45,7 +45,6 @@ def blocks(readme: str, heading: str, language: str) -> str:
     return "".join(re.findall(rf"^```{language}\n(.*?)^```", section, re.M | re.S))
 
 
-@pytest.mark.soak
 def test_the_commands_of_the_readme_a_watch_and_a_lock(tmp_path: Path) -> None:
     assert CONDA.is_dir(), "run: make conda-environment"
     clone = copy_tree(tmp_path / "clone")
