@@ -164,7 +164,6 @@ def go_through_a_lesson(window: Window, url: str, pictures: Path) -> None:
     assert window.evaluate("document.querySelector('.old-browser')") is None
 
 
-@pytest.mark.soak
 def test_a_class_uses_the_dashboard_and_a_lesson(
     window: Window, boards: Boards, cluster: LocalCluster, tmp_path: Path
 ) -> None:
